@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -130,6 +131,10 @@ func TestANewCoordinatorDoesNotKnowWhetherJobsKeepFailing(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		r.wantStalled("q", diagnosis.Unknown)
 		r.page("").has("!"+allClear, `queue "q" may be behind`)
+		const doubt = "It is unknown whether the records from offset 0 of t-0 wait. Failed jobs wait for a retry"
+		if got := r.describedQueue("q").Diagnosis; !strings.HasPrefix(got, doubt) {
+			t.Errorf("the diagnosis is %q", got)
+		}
 
 		r.add(0)
 		time.Sleep(2 * time.Minute)

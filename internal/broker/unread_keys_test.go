@@ -11,6 +11,8 @@ import (
 	"sekali/internal/share"
 )
 
+const dueRecordsMetric = "sekali_queue_due_records"
+
 // addKeyed appends so many jobs with one key to the topic t.
 func (r behindNode) addKeyed(key string, jobs int) {
 	r.t.Helper()
@@ -56,13 +58,13 @@ func (r behindNode) wantNothingDue(queue string) {
 		if age, known := r.dueAge(queue); age > 0 || !known && i >= 10 {
 			r.t.Fatalf("after %v the due age is %v (known: %v)", time.Duration(i)*time.Second/2, age, known)
 		}
-		if due := scrape(r.t, r.metrics)[fmt.Sprintf("sekali_queue_due_records{group=%q}", queue)]; due > 0 {
+		if due := scrape(r.t, r.metrics)[fmt.Sprintf("%s{group=%q}", dueRecordsMetric, queue)]; due > 0 {
 			r.t.Fatalf("after %v, %v records are due", time.Duration(i)*time.Second/2, due)
 		}
 		time.Sleep(time.Second / 2)
 	}
 
-	wantGauge(r.node, "sekali_queue_due_records", queue, 0, 0)
+	wantGauge(r.node, dueRecordsMetric, queue, 0, 0)
 	wantGauge(r.node, "sekali_queue_waiting_workers", queue, 0, 0)
 	if members := must(r.c.QueueMembers(r.ctx, queue)).Members; len(members) > 0 {
 		r.t.Errorf("the queue has the members %+v", members)
@@ -88,7 +90,6 @@ func TestJobsBehindAKeyAreNotDueWithoutAWorker(t *testing.T) {
 			r.wantNothingDue("q")
 
 			r.addKeyed("blocked", 10)
-			time.Sleep(4 * time.Second)
 			r.wantNothingDue("q")
 		}
 
@@ -171,5 +172,74 @@ func TestARetryBeforeBlockedJobsIsDueSinceItsDelayAfterARestart(t *testing.T) {
 		frontWant(t, "release", r.c.Settle(r.ctx, atOnce, got.Receipts...), nil)
 		time.Sleep(time.Minute)
 		r.wantDueFor("q", 3*time.Minute)
+	})
+}
+
+// scheduleKeyed appends a job for each key, which is due after a delay.
+func (r behindNode) scheduleKeyed(delay time.Duration, keys ...string) {
+	r.t.Helper()
+	due := []front.Header{{Name: share.NotBeforeHeader, Value: fmt.Append(nil, time.Now().Add(delay).UnixMilli())}}
+	for _, key := range keys {
+		job := front.Record{Key: []byte(key), Headers: due}
+		frontWant(r.t, "append", frontAppend(r.ctx, r.c, "t", []front.Record{job}), nil)
+	}
+}
+
+func TestScheduledJobsAreNotCountedWhileAWorkerIsBusy(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.addKeyed("a", 10)
+		r.scheduleKeyed(20*time.Second, "b", "b", "b")
+
+		for done := range 3 {
+			got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 1, Wait: 10 * time.Second}))
+			wantGauge(r.node, dueRecordsMetric, "q", float64(10-done), float64(10-done))
+			frontWant(t, "accept", r.c.Acknowledge(r.ctx, front.Accept, got.Receipts...), nil)
+		}
+
+		time.Sleep(20 * time.Second)
+		wantGauge(r.node, dueRecordsMetric, "q", 10, 10)
+	})
+}
+
+func TestOneJobOfEachFreeKeyIsCounted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.createOrdered("q")
+		for _, key := range []string{"a", "b", "a", "c", "b"} {
+			r.addKeyed(key, 100)
+		}
+		wantGauge(r.node, dueRecordsMetric, "q", 3, 3)
+
+		got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 1, Wait: 10 * time.Second}))
+		wantGauge(r.node, dueRecordsMetric, "q", 3, 3)
+
+		later := front.Verdict{Ack: front.Release, Delay: new(time.Hour)}
+		frontWant(t, "release", r.c.Settle(r.ctx, later, got.Receipts...), nil)
+		wantGauge(r.node, dueRecordsMetric, "q", 2, 2)
+
+		r.restart(t)
+		time.Sleep(3 * time.Second)
+		wantGauge(r.node, dueRecordsMetric, "q", 2, 2)
+	})
+}
+
+func TestAScheduledJobBehindAKeyIsNeverDue(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.createOrdered("q")
+		r.addKeyed("blocked", 1)
+		r.scheduleKeyed(5*time.Second, "blocked", "blocked")
+		r.scheduleKeyed(30*time.Second, "free", "free")
+
+		got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 10, Wait: 10 * time.Second}))
+		later := front.Verdict{Ack: front.Release, Delay: new(time.Hour)}
+		frontWant(t, "release", r.c.Settle(r.ctx, later, got.Receipts...), nil)
+		r.c.Leave()
+		r.wantNothingDue("q")
+
+		time.Sleep(25 * time.Second)
+		wantGauge(r.node, dueRecordsMetric, "q", 1, 1)
+		r.wantDueFor("q", 10*time.Second)
 	})
 }

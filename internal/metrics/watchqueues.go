@@ -2,12 +2,12 @@ package metrics
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"sekali/internal/clock"
+	"sekali/internal/health/duecount"
 	"sekali/internal/health/unread"
 	"sekali/internal/metrics/series"
 	"sekali/internal/share"
@@ -75,7 +75,8 @@ func (m *Metrics) WatchQueues(q *queues.Service, u *unread.Watcher, clk clock.Cl
 		lag: series.NewDesc("sekali_queue_lag",
 			"The queue's depth, which is the offsets that it has not finished. It should not keep growing.", "group"),
 		due: series.NewDesc("sekali_queue_due_records",
-			"Records that workers have, or could get now. Delayed and parked records do not count.", "group"),
+			"Records that workers have, or could get now, counted up to 100,000. Records do not count while they are "+
+				"delayed, parked or blocked behind their key.", "group"),
 		dueAge: series.NewDesc("sekali_queue_due_age_seconds",
 			"How long the oldest due record has been due, but at most the time since it arrived. Records do not count "+
 				"while they are delayed, parked, blocked behind their key, or with a worker for a retry, unless the queue "+
@@ -154,8 +155,9 @@ func (c *queueCollector) Collect(out series.Sink) {
 
 	// Each may wait for a second, and a scrape has no time for one after the other.
 	var dating sync.WaitGroup
+	var counts []int64
 	dating.Go(func() { measured.Date(context.Background()) })
-	dating.Go(func() { measured.CountDue(context.Background()) })
+	dating.Go(func() { counts = measured.CountDue(context.Background()) })
 	c.queues.Date(context.Background(), shown...)
 	dating.Wait()
 
@@ -167,8 +169,8 @@ func (c *queueCollector) Collect(out series.Sink) {
 
 	var due, ages, used []figure
 	for i, q := range all {
-		if !slices.ContainsFunc(q.Partitions, func(p share.Progress) bool { return p.Due.AwaitsKeys }) {
-			due = append(due, figure{q.Group, float64(measured.Due[i])})
+		if counts[i] != duecount.Unknown {
+			due = append(due, figure{q.Group, float64(counts[i])})
 		}
 		if b := backlogs[q.Group]; b.Age > 0 || !b.unknown {
 			ages = append(ages, figure{q.Group, b.Age.Seconds()})

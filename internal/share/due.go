@@ -1,21 +1,22 @@
 package share
 
-// DueWork says where the work of a partition lies that has been due for longest. Only a record's timestamp and header
-// tell since when it is due, unless the queue has delayed it.
+// DueWork says how much work of a partition is due, and where that lies which has been due for longest. Only a record's
+// timestamp and header tell since when it is due, unless the queue has delayed it.
 //
-// Records that wait for their time, for a redrive or for their key are not due. A record whose key is not known
-// yet counts. A further delivery does not count while a worker has it.
+// Records that wait for their time, for a redrive or for their key are not due. A further delivery has no age while a
+// worker has it.
 type DueWork struct {
 	SinceMs     int64 // the earliest time of a delayed record that has passed; 0: none
 	Begun       int64 // the lowest other offset below Undelivered that is due; -1: none
-	Undelivered int64 // from here on no fetch has seen the records, so they may be scheduled
+	Undelivered int64 // from here on no fetch has seen the records, so they may be scheduled or blocked
 
-	// An ordered queue is still reading keys. Only a coordinator tells.
-	AwaitsKeys bool // of the records below Undelivered, so the fields above are not exact
-	AwaitsTail bool // of the others
+	Records  int64     // below Undelivered, that are due or with a worker
+	HeldKeys []KeyHash // by the records below Undelivered, in no order
+
+	AwaitsKeys bool // an ordered queue is still reading keys, so the fields above are not exact
 
 	// FailingMs is since when the queue has kept failing jobs, here too, without finishing any; 0: it has not. Those
-	// jobs count as due since then, whatever their delays. Only a coordinator tells.
+	// jobs count as due since then, whatever their delays.
 	FailingMs int64
 	MayFail   bool // an earlier coordinator may have had a FailingMs, and no job has been finished since
 }
@@ -31,25 +32,32 @@ type Setback struct {
 	Endless bool  // it does not count towards the limit, so no dead letter will tell of it
 }
 
-// DueWork leaves out what only a coordinator tells.
-func (p *Partition) DueWork(wall int64) DueWork {
-	work := DueWork{Begun: -1, Undelivered: p.end}
-	count := func(s Span, due int64) {
-		switch offset, inTurn := p.order.firstInTurn(s); {
-		case !inTurn || due > wall:
-		case due > atOnce && (work.SinceMs == 0 || due < work.SinceMs):
-			work.SinceMs = due
-		case due <= atOnce && (work.Begun < 0 || offset < work.Begun):
-			work.Begun = offset
+// DueWork leaves AwaitsKeys, FailingMs and MayFail to the coordinator. A record whose key is not known yet counts as
+// due. With keyed, which needs the lines to be rebuilt, it counts only after the next Ripen and survey.
+func (p *Partition) DueWork(wall int64, keyed bool) DueWork {
+	work := DueWork{Begun: -1, Undelivered: p.end, HeldKeys: p.heldKeys()}
+	date := func(s Span, due int64) (records int64) {
+		if due > wall {
+			return 0
 		}
+
+		first, records := p.order.turns(s, keyed)
+		if records > 0 {
+			work.date(first, due)
+		}
+		return records
 	}
 
 	for i := range p.runs {
 		switch r := &p.runs[i]; {
-		case r.is(available) && !r.rests():
-			count(r.Span, max(r.due, r.ripe))
-		case r.working() && r.Count == 1 && (work.Begun < 0 || r.First < work.Begun):
-			work.Begun = r.First
+		case r.working():
+			work.Records += r.Len()
+			if r.Count == 1 {
+				work.date(r.First, 0)
+			}
+		case !r.is(available) || r.rests() || keyed && r.scheduled():
+		default:
+			work.Records += date(r.Span, max(r.due, r.ripe))
 		}
 	}
 
@@ -58,31 +66,72 @@ func (p *Partition) DueWork(wall int64) DueWork {
 			if w.Due > wall || (work.SinceMs > 0 && w.Due >= work.SinceMs) { // and so are the rest of the page
 				break
 			}
-			count(w.Span, w.Due)
+			if scheduled := w.Count == 0; !keyed || !scheduled {
+				date(w.Span, w.Due)
+			}
 		}
 	}
-
-	// Any other held record is known to wait for its key.
-	mayHaveTurn := []*spanSet{&p.held.spanSet}
-	if p.order != nil {
-		mayHaveTurn = []*spanSet{&p.order.ready, &p.order.unread}
+	if !keyed {
+		work.Records += p.ripeOnShelf(wall)
 	}
-	for _, set := range mayHaveTurn {
+
+	for _, set := range p.mayHaveTurn(keyed) {
 		for s := range set.within(everything) {
 			for w := range p.held.within(s.Span) {
-				count(w.Span, w.Due)
+				work.Records += date(w.Span, w.Due)
 			}
 		}
 	}
 	return work
 }
 
-// firstInTurn returns the first available record of a span that is not known to wait for its key.
-func (o *order) firstInTurn(s Span) (offset int64, found bool) {
-	for offset := s.First; offset <= s.Last; offset++ {
-		if o == nil || o.isTurn(offset) {
-			return offset, true
+// date takes in a record that is due, with the end of its latest wait.
+func (work *DueWork) date(offset, since int64) {
+	switch {
+	case since > atOnce && (work.SinceMs == 0 || since < work.SinceMs):
+		work.SinceMs = since
+	case since <= atOnce && (work.Begun < 0 || offset < work.Begun):
+		work.Begun = offset
+	}
+}
+
+// mayHaveTurn returns sets that cover the held records which are not known to wait for their keys.
+func (p *Partition) mayHaveTurn(keyed bool) []*spanSet {
+	switch {
+	case p.order == nil:
+		return []*spanSet{&p.held.spanSet}
+	case keyed:
+		return []*spanSet{&p.order.ready}
+	}
+	return []*spanSet{&p.order.ready, &p.order.unread}
+}
+
+// turns returns the first available record of a span that is not known to wait for its key, and the number of those.
+// With keyed, a record whose key is unread is not among them.
+func (o *order) turns(s Span, keyed bool) (first, records int64) {
+	if o == nil {
+		return s.First, s.Len()
+	}
+
+	for offset := s.Last; offset >= s.First; offset-- {
+		unread := keyed && o.unread.has(Span{First: offset, Last: offset})
+		if o.isTurn(offset) && !unread {
+			first = offset
+			records++
 		}
 	}
-	return 0, false
+	return first, records
+}
+
+func (p *Partition) heldKeys() (keys []KeyHash) {
+	if p.order == nil {
+		return nil
+	}
+
+	for key, l := range p.order.lines {
+		if l.offsets[0] < p.end {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }

@@ -8,7 +8,7 @@ import (
 
 // compareDueWork checks that the partition names due work if the model has any, and never a record that still waits.
 func (m *timedModel) compareDueWork() {
-	work := m.p.ProgressAt(m.set.Wall).Due
+	work := m.p.DueWork(m.set.Wall, false)
 
 	var anyReady, sinceIsReal bool
 	for _, f := range m.fates[:min(work.Undelivered, int64(len(m.fates)))] {
@@ -48,7 +48,7 @@ func TestARecordThatAFetchLeavesStaysDueSinceItsTime(t *testing.T) {
 		m.set.Wall += 60_000
 		m.fetch()
 
-		work, want := m.p.ProgressAt(m.set.Wall).Due, m.set.Wall
+		work, want := m.p.DueWork(m.set.Wall, false), m.set.Wall
 		for _, f := range m.fates[:work.Undelivered] {
 			if !f.locked && f.due > began {
 				want = min(want, f.due)
@@ -71,7 +71,7 @@ func (r *keyedRecord) delayedUntil() int64 {
 // checkDueWork checks that the partition overlooks no record whose turn has come, and dates no retry that has had a
 // delay by its timestamp.
 func (m *keyedModel) checkDueWork() {
-	work := m.p.ProgressAt(m.set.Wall).Due
+	work := m.p.DueWork(m.set.Wall, false)
 
 	next := int64(slices.Index(m.deliverable(), true))
 	if 0 <= next && next < work.Undelivered && work.SinceMs == 0 && work.Begun < 0 {
@@ -110,7 +110,7 @@ func (m *keyedModel) waitsBehindADelay(offset int) bool {
 
 func (m *keyedModel) wantDue(when string, sinceMs, begun int64) {
 	m.Helper()
-	work := m.p.ProgressAt(m.set.Wall).Due
+	work := m.p.DueWork(m.set.Wall, false)
 	if work.SinceMs != sinceMs || work.Begun != begun {
 		m.Errorf("%s: %+v, want SinceMs %d and Begun %d", when, work, sinceMs, begun)
 	}

@@ -10,7 +10,6 @@ type Budget struct {
 	Ticket              Ticket // as in Call
 	Last                Last   // what Grant has found
 	used                bool
-	survey              bool // it looks only at undelivered records, and the window does not apply
 }
 
 // most bounds the records whose turn is worth looking up at once.
@@ -76,14 +75,14 @@ func (p *Partition) Grant(b *Budget, readable int64, set *Settings) (grants []Sp
 // grantBelow is the loop of Grant. Each turn takes the next available offsets that are alike, at most to the end of
 // their batch, and finishes them, passes over them, acquires them, or stops with the reason as the outcome.
 func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants []Span, _ Outcome) {
-	first, unfinished, window := p.grantStart(b, set)
+	unfinished, window := p.unfinished(set)
 	next := func(from int64) run {
 		unfinished += p.callReady(from, min(window, UnfinishedMax)-unfinished)
 		return p.available(from)
 	}
 
 	paid := int64(-1) // the batches up to this offset are in the response
-	for s := next(first); s.First < readable; s = next(s.Last + 1) {
+	for s := next(0); s.First < readable; s = next(s.Last + 1) {
 		batch, known := p.batchAt(s.First)
 		if known {
 			s.Last = min(s.Last, batch.Last, readable-1)
@@ -164,16 +163,6 @@ func (p *Partition) grantBelow(b *Budget, readable int64, set *Settings) (grants
 		grants = appendSpan(grants, p.acquire(s.Span, b))
 	}
 	return grants, Drained
-}
-
-// grantStart returns the offset at which a grant begins, and the results of unfinished as they apply to it.
-func (p *Partition) grantStart(b *Budget, set *Settings) (first, unfinished, window int64) {
-	if b.survey {
-		return p.end, 0, UnfinishedMax
-	}
-
-	unfinished, window = p.unfinished(set)
-	return 0, unfinished, window
 }
 
 // crowded reports whether there is no place for more waiting records.

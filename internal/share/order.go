@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // This file has the rules of an ordered queue (Q12).
@@ -35,8 +37,13 @@ const (
 	lostKey KeyHash = math.MaxUint64
 )
 
-// HashOf turns 64 bits of a hash into the KeyHash of a record that has a key.
-func HashOf(sum uint64) KeyHash { return min(max(KeyHash(sum), NoKey+1), lostKey-1) }
+// HashOf returns the KeyHash of a record's key, which is nil if it has none.
+func HashOf(key []byte) KeyHash {
+	if key == nil {
+		return NoKey
+	}
+	return min(max(KeyHash(xxhash.Sum64(key)), NoKey+1), lostKey-1)
+}
 
 // RecordKey is the key of the record at an offset.
 type RecordKey struct {
@@ -171,7 +178,10 @@ func (p *Partition) atHorizon(horizon int64) Outcome {
 }
 
 // full reports whether the look-ahead is used up.
-func (o *order) full() bool { return len(o.places)-len(o.lines) >= o.lookAhead }
+func (o *order) full() bool { return o.blocked() >= o.lookAhead }
+
+// blocked counts the records that are not the first of their lines.
+func (o *order) blocked() int { return len(o.places) - len(o.lines) }
 
 // wantedKeys corrects the result of Wanted for an ordered queue.
 func (p *Partition) wantedKeys(next, ahead int64) (int64, int64) {

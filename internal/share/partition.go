@@ -85,8 +85,7 @@ func (p *Partition) Continue(from Progress) bool {
 		p.end = max(p.end, s.Last+1)
 	}
 
-	// If the shelf has any of these records, the request is a repetition.
-	if n := len(from.Waiting); n > 0 && !p.shelf.has(Span{from.Waiting[0].First, from.Waiting[n-1].Last, CountMax}) {
+	if n := len(from.Waiting); n > 0 && !p.hasSetAside(from.Waiting[0].First, from.Waiting[n-1].Last) {
 		top := make(runs, n)
 		for i, w := range from.Waiting {
 			top[i] = runOf(w)
@@ -98,6 +97,12 @@ func (p *Partition) Continue(from Progress) bool {
 	p.order = nil
 	p.effects.Changed, p.effects.Freed = true, true
 	return true
+}
+
+// hasSetAside reports whether any of these offsets is on the shelf or held, which makes a Continue a repetition.
+func (p *Partition) hasSetAside(first, last int64) bool {
+	s := Span{first, last, CountMax}
+	return p.shelf.has(s) || p.held.has(s)
 }
 
 // Valid reports whether a partition can begin with this Start, Done and Waiting.

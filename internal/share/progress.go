@@ -128,13 +128,20 @@ func (p *Partition) Progress() Progress {
 // ProgressAt is Progress, but records whose time has come count as Available, although no fetch has noticed them yet.
 // It also describes the order.
 func (p *Partition) ProgressAt(wall int64) Progress {
-	out, ripe := p.Progress(), int64(0)
+	out, ripe := p.Progress(), p.ripeOnShelf(wall)
 	for i := range p.runs {
 		if r := &p.runs[i]; r.waits() && r.due <= wall {
 			ripe += r.Len()
 		}
 	}
 
+	out.Delayed, out.Available = out.Delayed-ripe, out.Available+ripe
+	p.describeOrder(&out, wall)
+	return out
+}
+
+// ripeOnShelf counts the records there whose time has come.
+func (p *Partition) ripeOnShelf(wall int64) (ripe int64) {
 	for _, page := range p.shelf.pages {
 		if t := p.shelf.tallyOf(page); t.latest.Due <= wall {
 			ripe += t.delayed
@@ -147,11 +154,7 @@ func (p *Partition) ProgressAt(wall int64) Progress {
 			ripe += w.Len()
 		}
 	}
-
-	out.Delayed, out.Available = out.Delayed-ripe, out.Available+ripe
-	out.Due = p.DueWork(wall)
-	p.describeOrder(&out, wall)
-	return out
+	return ripe
 }
 
 // Whole is Progress with all of Done and Waiting, from which NewPartition can go on.

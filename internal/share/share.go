@@ -166,7 +166,7 @@ type Progress struct {
 	Dropped         int64 // records given up without a letter, since the last reset
 	OldestMs        int64 // the timestamp of the first record from Start on; 0: there is none, -1: not known
 
-	Due DueWork // only ProgressAt tells
+	Due DueWork // only a coordinator tells
 
 	Unlisted int64   // offsets above Start that are done, if they are too scattered to be listed in Done
 	Exposed  [2]Wait // the oldest delayed record and the one that is due last, which retention threatens most

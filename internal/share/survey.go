@@ -1,7 +1,9 @@
 package share
 
+import "slices"
+
 // An ordered queue can tell a due record from a blocked one only by its key. A *survey* is a fetch that acquires
-// nothing, and reads keys for that purpose alone.
+// nothing, and reads the keys of unfinished records for that purpose alone.
 
 // HasUnfinished reports whether any record below the end is not done, or has an open letter.
 func (p *Partition) HasUnfinished() bool { return len(p.runs) > 0 || p.Paged() }
@@ -13,55 +15,73 @@ func (p *Partition) LacksKeys() bool {
 
 // NeedsKeys is LacksKeys, but also holds while later keys of unfinished records are unread, as after a redrive.
 func (p *Partition) NeedsKeys() bool {
-	if p.order == nil || !p.order.rebuilt {
-		return p.HasUnfinished()
+	if p.LacksKeys() {
+		return true
 	}
 
-	_, found := p.unreadBelowEnd()
+	_, found := p.wantedBySurvey()
 	return found
 }
 
-// unreadBelowEnd returns the first unfinished record whose key is needed, and that the look-ahead has room for.
+// HasKeys reports whether an ordered queue has lined up all records below the end that hold a key.
+func (p *Partition) HasKeys() bool {
+	_, unread := p.unreadBelowEnd()
+	return !p.LacksKeys() && !unread
+}
+
+// unreadBelowEnd returns the first unfinished record whose key is needed.
 func (p *Partition) unreadBelowEnd() (offset int64, found bool) {
+	if p.order == nil {
+		return 0, false
+	}
+
 	w, found := p.order.unread.from(0)
-	return w.First, found && w.First < p.end && !p.order.full()
+	return w.First, found && w.First < p.end
+}
+
+// wantedBySurvey is unreadBelowEnd while there is room for more keys. The last outline of a fetch may exceed the
+// look-ahead, so a survey may too.
+func (p *Partition) wantedBySurvey() (offset int64, found bool) {
+	offset, found = p.unreadBelowEnd()
+	return offset, found && p.order.blocked() < p.order.lookAhead*5/4
 }
 
 // noteRebuilt ends a grant.
 func (p *Partition) noteRebuilt() {
 	if o := p.order; o != nil && !o.rebuilt {
-		_, lacks := p.unreadBelowEnd()
+		_, lacks := p.wantedBySurvey()
 		o.rebuilt = !lacks
 	}
 }
 
-// MayBlockTail reports whether the first undelivered record may wait for its key. The lines must be rebuilt.
-func (p *Partition) MayBlockTail() bool {
-	if !p.HasUnfinished() || p.order.full() {
+// HasRipe reports whether the time of a waiting record has come, and no fetch has noticed.
+func (p *Partition) HasRipe(wall int64) bool {
+	return p.shelf.due() <= wall || slices.ContainsFunc(p.runs, func(r run) bool { return r.waits() && r.due <= wall })
+}
+
+// Ripen lets the records of an ordered queue whose time has come join their lines, as a fetch would. It reports whether
+// there were any.
+func (p *Partition) Ripen(set *Settings) bool {
+	if !set.Ordered || !p.HasRipe(set.Wall) {
 		return false
 	}
 
-	inTurn := p.end < p.horizon() && p.order.isTurn(p.end) && p.untimedBatch(p.end).Bytes > 0
-	return !inTurn
+	p.followOrder(set)
+	p.ripen(0, set)
+	p.effects.Freed = true // Expire would not find them any more
+	return true
 }
 
-// Survey needs the keys of all unfinished records. It then sets undelivered records below readable aside, up to the
-// first that has its turn. It returns where the next outline must begin, or -1 if it needs none.
-func (p *Partition) Survey(readable int64, set *Settings) (next int64) {
-	if p.followOrder(set); p.order == nil {
-		return -1
+// Survey returns where the next outline must begin, or -1 if the partition needs no keys.
+func (p *Partition) Survey(set *Settings) (next int64) {
+	if p.LacksKeys() {
+		p.Ripen(set)
 	}
-	p.ripen(0, set)
+	p.followOrder(set)
 	p.noteRebuilt()
-	if unread, found := p.unreadBelowEnd(); found {
-		return unread
-	}
 
-	horizon := p.horizon()
-	_, outcome := p.grantBelow(&Budget{Dry: true, survey: true}, min(readable, horizon), set)
-	lacksNextKey := p.end == horizon && horizon < readable && !p.order.full()
-	if outcome == Starved || outcome == Drained && lacksNextKey {
-		return p.end
+	if unread, found := p.wantedBySurvey(); found {
+		return unread
 	}
 	return -1
 }

@@ -45,6 +45,7 @@ type Place struct {
 	TopicID   [16]byte
 	Partition int32
 	Offset    int64
+	Variant   uint64 // keeps apart the asks whose Skips differ
 }
 
 // Ask is a question and, after Date, its answer.
@@ -53,7 +54,12 @@ type Ask struct {
 	Topic string
 	End   int64 // the last stable offset, or math.MaxInt64 if the caller does not know it
 
+	// Skips, for NewDue, tells the records that are never due, or is nil. With it a Place changes often, so a search
+	// passes only a few of them until the place is asked about again.
+	Skips func(*front.Lent) bool
+
 	Ms int64 // the time of the record; 0: there is none, it has none, or it is not known
+	At int64 // the offset of that record, or else the first that may have one
 	// SeenMs is when the Reader was first asked while a record could lie there, and 0 if none does. The record is at
 	// least that old, even if it cannot be read or its timestamp lies in the future.
 	SeenMs int64
@@ -75,7 +81,8 @@ type entry struct {
 	sought, failed bool // a call has wanted a read; the last read has failed
 	stuck          bool // the last read has not got any further
 
-	ms, seenMs, start int64 // as in Ask
+	ms, at, seenMs, start int64 // as in Ask
+	brief                 bool  // it has Skips, and only one call has asked
 
 	open openTxns // of a Reader from NewBlocked; it belongs to the read under way
 
@@ -92,7 +99,6 @@ type Reader struct {
 	dueOf   func(*front.Lent) int64 // nil: the timestamp counts
 	blocked bool                    // from NewBlocked
 	turns   chan struct{}
-	tails   tails
 
 	mu    sync.Mutex
 	calls uint64
@@ -134,6 +140,7 @@ func (r *Reader) Date(ctx context.Context, asks []Ask, newMax int) {
 		}
 
 		a.Ms, a.SeenMs, a.Start = e.ms, e.seenMs, e.start
+		a.At = max(e.at, e.first)
 		mayHideDue := !r.complete(e, wall) && e.next < a.End && !e.stuck
 		a.Searching = e.seenMs > 0 && e.sought && !e.failed && (!e.found || mayHideDue)
 	}
@@ -173,6 +180,7 @@ func (r *Reader) note(asks []Ask) (again, fresh []*Ask) {
 			continue
 		}
 		e.call, e.asked = r.calls, now
+		e.brief = !old && a.Skips != nil
 
 		if r.complete(e, wall) || e.next >= a.End {
 			continue
@@ -239,11 +247,12 @@ func (r *Reader) begin(a *Ask) (ended <-chan struct{}) {
 		options.MaxBytes = moreBytes
 	}
 
+	skips := a.Skips
 	go func() {
 		if r.blocked {
 			r.learn(e, r.readBlocked(e, from, options))
 		} else {
-			r.learn(e, r.search(e, from, options))
+			r.learn(e, r.search(e, from, options, skips))
 		}
 		<-r.turns
 	}()
@@ -252,18 +261,19 @@ func (r *Reader) begin(a *Ask) (ended <-chan struct{}) {
 
 // result is the outcome of one read.
 type result struct {
-	found           bool
-	unread          bool // the log goes on after next
-	first, next, ms int64
-	err             error
+	found       bool
+	unread      bool // the log goes on after next
+	first, next int64
+	ms, at      int64
+	err         error
 }
 
 // search reads until it has the answer or the end, in fetches that grow. After each it keeps how far it has come, and
 // lets the other places have a turn.
-func (r *Reader) search(e *entry, from front.Position, options front.ReadOptions) result {
+func (r *Reader) search(e *entry, from front.Position, options front.ReadOptions, skips func(*front.Lent) bool) result {
 	for {
-		got := r.read(from, options)
-		if !got.unread || !r.pass(e, got) {
+		got := r.read(from, options, skips)
+		if !got.unread || !r.pass(e, got, options.MaxBytes) {
 			return got
 		}
 
@@ -273,8 +283,8 @@ func (r *Reader) search(e *entry, from front.Position, options front.ReadOptions
 	}
 }
 
-// pass takes in a fetch that has not reached the end, and reports whether the search goes on.
-func (r *Reader) pass(e *entry, got result) bool {
+// pass takes in a fetch of so many bytes that has not reached the end, and reports whether the search goes on.
+func (r *Reader) pass(e *entry, got result, bytes int) bool {
 	wall, now := r.clk.Wall(), r.clk.Mono()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -285,19 +295,25 @@ func (r *Reader) pass(e *entry, got result) bool {
 	} else if !e.found {
 		e.first = got.next
 	}
-	return !e.found || !r.complete(e, wall) && now-e.asked < askedWithin
+
+	wanted := now-e.asked < askedWithin && (!e.brief || bytes < moreBytes)
+	return !e.found || !r.complete(e, wall) && wanted
 }
 
 // meet takes in a read that has found a record.
 func (e *entry) meet(got result, wall int64) {
 	if !e.found {
-		e.found, e.first, e.ms = true, got.first, got.ms
+		e.found, e.first = true, got.first
+		e.ms, e.at = got.ms, got.at
 		e.seenMs = cmp.Or(e.seenMs, wall) // another call's read may have found none since this one was noted
 	}
-	e.next, e.ms = got.next, min(e.ms, got.ms)
+	if got.ms < e.ms {
+		e.ms, e.at = got.ms, got.at
+	}
+	e.next = got.next
 }
 
-func (r *Reader) read(from front.Position, options front.ReadOptions) (got result) {
+func (r *Reader) read(from front.Position, options front.ReadOptions, skips func(*front.Lent) bool) (got result) {
 	ctx, cancel := clock.WithTimeout(context.Background(), r.clk, readMax)
 	defer cancel()
 
@@ -306,11 +322,16 @@ func (r *Reader) read(from front.Position, options front.ReadOptions) (got resul
 		if r.dueOf != nil {
 			ms = r.dueOf(record)
 		}
-
-		if !got.found {
-			got.found, got.first, got.ms = true, record.Offset, ms
+		if skips != nil && skips(record) {
+			ms = math.MaxInt64
 		}
-		got.ms = min(got.ms, ms)
+
+		if !got.found || ms < got.ms {
+			got.ms, got.at = ms, record.Offset
+		}
+		if !got.found {
+			got.found, got.first = true, record.Offset
+		}
 		return r.dueOf != nil && ms > r.clk.Wall()
 	}
 

@@ -81,6 +81,7 @@ type Stall struct {
 
 	Locked  bool // some worker has records of the queue
 	Failing bool // the queue keeps failing jobs, and finishes none
+	MayFail bool // it may have done so under an earlier coordinator, and has finished none since
 
 	// ImpliedElsewhere is Implied for another partition, whose records wait or may wait.
 	ImpliedElsewhere bool

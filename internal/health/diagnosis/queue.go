@@ -26,8 +26,8 @@ func (d *Diagnosis) queueReason() string {
 		return fmt.Sprintf("It keeps delivering jobs, but has finished none for at least %v.", seconds(d.For))
 	case d.Queue && d.Cause == NoProgress:
 		return fmt.Sprintf("No record of the partition has been finished for at least %v.", seconds(d.For))
-	case d.Queue && d.Cause == Unknown:
-		return "Its coordinator is still finding out, for example after a restart whether the failed jobs keep failing."
+	case d.MayFail && d.Cause == Unknown:
+		return "Failed jobs wait for a retry, and the coordinator is too new to know whether they keep failing."
 	}
 	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"sekali/internal/front/dates"
 	"sekali/internal/group"
 	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/duecount"
 	"sekali/internal/share"
 	"sekali/internal/share/queues"
 )
@@ -25,26 +26,23 @@ type Queues struct {
 	v *view
 
 	Parts []GroupBacklog // queue by queue; until Date, they have only an upper bound of the lag
-	Due   []int64        // in the order of the queues: the records that workers have or could get; CountDue completes them
 
 	all      []share.Queue
 	progress []*share.Progress // one for each part
-
-	tails      []dates.Ask // of the queues that no worker is passing through
-	tailQueues []int       // one for each tail
+	tails    []dates.Ask       // likewise: for the records that no fetch has seen
 }
 
 // MeasureQueues finds the ends of the queues' partitions, for which it may wait for the leaders on other nodes. It
 // adds to each queue's Partitions those of its Unfetched that have records, or may have.
 func (w *Watcher) MeasureQueues(all []share.Queue) *Queues {
 	if w.node.Load() == nil {
-		return &Queues{w: w, Due: make([]int64, len(all))}
+		return &Queues{w: w, all: all}
 	}
 	return w.measureQueues(w.newView(), all)
 }
 
 func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
-	m := &Queues{w: w, v: v, all: all, Due: make([]int64, len(all))}
+	m := &Queues{w: w, v: v, all: all}
 	for i := range all {
 		q := &all[i]
 		v.addUnfetched(q)
@@ -61,14 +59,14 @@ func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
 			b := GroupBacklog{
 				Group: q.Group, Queue: true, Offset: unread, Unknown: in.stale || in.behind, Abandoned: q.Paused,
 				in: in, done: unread - p.Lag(unread), summary: i, locked: working, failing: p.Due.FailingMs > 0,
-				mayFail: p.Due.MayFail,
+				mayFail: p.Due.MayFail, unfinished: p.Start,
 			}
 			if b.failing || b.mayFail {
 				b.done = whileFailing
 			}
 			b.countLag(p)
-			m.addDue(&b, p, working)
 			m.Parts, m.progress = append(m.Parts, b), append(m.progress, p)
+			m.tails = append(m.tails, in.askTail(&p.Due))
 		}
 	}
 	return m
@@ -91,34 +89,47 @@ func (b *GroupBacklog) countLag(p *share.Progress) {
 	}
 }
 
-// addDue counts the due records of a partition. Its tail is not read while workers move it, and then counts whole.
-func (m *Queues) addDue(b *GroupBacklog, p *share.Progress, working bool) {
-	waiting := p.Delayed + p.Parked + p.Dead
-	if len(p.WaitingKeys) > 0 { // otherwise the keys are not known, and any of them may have its turn
-		waiting += p.Held
+// askTail asks for the first due record that no fetch has seen. If there may be one, it sorts the HeldKeys.
+func (p *partition) askTail(due *share.DueWork) dates.Ask {
+	a, held := p.ask(due.Undelivered), due.HeldKeys
+	if a.Offset >= a.End || len(held) == 0 {
+		return a
 	}
-	m.Due[b.summary] += max(p.Lag(p.Due.Undelivered)-waiting, 0)
 
-	switch tail := b.in.ask(p.Due.Undelivered); {
-	case b.in.stale || tail.Offset >= tail.End:
-	case working:
-		m.Due[b.summary] += tail.End - tail.Offset
-	default:
-		m.tails = append(m.tails, tail)
-		m.tailQueues = append(m.tailQueues, b.summary)
+	slices.Sort(held)
+	for _, key := range held {
+		a.Variant += uint64(key)
 	}
+	a.Skips = func(record *front.Lent) bool {
+		_, found := slices.BinarySearch(held, share.HashOf(record.Key))
+		return found
+	}
+	return a
 }
 
-// CountDue adds to Due the records that no fetch has seen. It waits at most dates.Wait.
-func (m *Queues) CountDue(ctx context.Context) {
-	node := m.w.node.Load()
-	if node == nil {
-		return
+// CountDue returns for each queue how many records workers have or could get, up to duecount.Max, or
+// duecount.Unknown. It waits at most dates.Wait, and may run beside Date.
+func (m *Queues) CountDue(ctx context.Context) []int64 {
+	if m.v == nil {
+		return slices.Repeat([]int64{duecount.Unknown}, len(m.all))
 	}
 
-	for i, due := range node.dueTimes.CountDue(ctx, m.tails) {
-		m.Due[m.tailQueues[i]] += due
+	asks := make([]duecount.Queue, len(m.all))
+	for i, q := range m.all {
+		asks[i] = duecount.Queue{Group: q.Group, Ordered: q.Ordered}
 	}
+
+	for i, p := range m.progress {
+		in, ask := m.Parts[i].in, &asks[m.Parts[i].summary]
+		ask.Seen += p.Due.Records
+		ask.AwaitsKeys = ask.AwaitsKeys || p.Due.AwaitsKeys
+		ask.LacksEnd = ask.LacksEnd || in.stale || in.behind
+
+		if tail := m.tails[i]; !in.stale && tail.Offset < tail.End {
+			ask.Tails = append(ask.Tails, duecount.Tail{Ask: tail, HeldKeys: p.Due.HeldKeys, Blocked: p.Held})
+		}
+	}
+	return m.w.node.Load().dueCounts.Count(ctx, asks)
 }
 
 // Date completes the Parts, and waits at most dates.Wait. In the queues that were given to MeasureQueues, it adds to
@@ -136,7 +147,7 @@ func (m *Queues) date(ctx context.Context, newReads int) {
 	// Each part has two: for the records that the queue has not read, and for those that it has.
 	asks := make([]dates.Ask, 2*len(m.Parts))
 	for i, p := range m.progress {
-		asks[2*i] = m.Parts[i].in.ask(p.Due.Undelivered)
+		asks[2*i] = m.tails[i]
 		if p.Due.Begun >= 0 {
 			asks[2*i+1] = m.Parts[i].in.ask(p.Due.Begun)
 		}
@@ -185,8 +196,8 @@ func (m *Queues) addDates(b *GroupBacklog, p *share.Progress, unread, begun *dat
 	}
 
 	dueAt := func(a *dates.Ask) {
-		if first, _ := dueTimes.Recall(a.Place); !a.Searching {
-			dueSince(first, first, cmp.Or(a.Ms, a.SeenMs))
+		if !a.Searching {
+			dueSince(a.At, a.At, cmp.Or(a.Ms, a.SeenMs))
 		}
 	}
 
@@ -194,13 +205,9 @@ func (m *Queues) addDates(b *GroupBacklog, p *share.Progress, unread, begun *dat
 	if !p.Due.AwaitsKeys {
 		dueSince(p.Start, unknownOffset, p.Due.SinceMs)
 		dueAt(begun)
-	}
-	if !p.Due.AwaitsTail {
 		dueAt(unread)
 	}
-
-	awaitsKeys := p.Due.AwaitsKeys || p.Due.AwaitsTail && unread.Offset < unread.End
-	b.Unknown = b.waited == 0 && (b.Unknown || awaitsKeys || begun.Searching || unread.Searching)
+	b.Unknown = b.waited == 0 && (b.Unknown || p.Due.AwaitsKeys || begun.Searching || unread.Searching)
 
 	first, _ := dueTimes.Recall(unread.Place)
 	first = min(first, b.in.Stable)

@@ -13,6 +13,7 @@ import (
 	"sekali/internal/front/dates"
 	"sekali/internal/group"
 	"sekali/internal/health/diagnosis"
+	"sekali/internal/health/duecount"
 	"sekali/internal/node/norecords"
 	"sekali/internal/node/notes"
 	"sekali/internal/share"
@@ -54,6 +55,7 @@ type Node struct {
 type attached struct {
 	Node
 	timestamps, blocked, dueTimes *dates.Reader
+	dueCounts                     *duecount.Counter
 	metadata                      notes.Store
 }
 
@@ -101,6 +103,7 @@ func (w *Watcher) Attach(n Node) {
 		timestamps: dates.New(n.Client, w.clk),
 		blocked:    dates.NewBlocked(n.Client, w.clk),
 		dueTimes:   dates.NewDue(n.Client, w.clk, w.dueOf),
+		dueCounts:  duecount.New(n.Client, w.clk, w.dueOf),
 		metadata:   stored,
 	})
 }
@@ -206,6 +209,7 @@ func (w *Watcher) poll(ctx context.Context) {
 	node.timestamps.Forget(3 * pollEvery)
 	node.blocked.Forget(3 * pollEvery)
 	node.dueTimes.Forget(3 * pollEvery)
+	node.dueCounts.Forget()
 }
 
 // list returns the groups, or none if ctx ends first.

@@ -111,7 +111,9 @@ func compareTPs(a, b *GroupBacklog) int {
 
 func (b *GroupBacklog) stallAt(offset int64) diagnosis.Stall {
 	in := diagnosis.Partition{Topic: b.in.topic.Name, Number: b.in.number}
-	return diagnosis.Stall{Partition: in, Offset: offset, Queue: b.Queue, Locked: b.locked, Failing: b.failing}
+	return diagnosis.Stall{
+		Partition: in, Offset: offset, Queue: b.Queue, Locked: b.locked, Failing: b.failing, MayFail: b.mayFail,
+	}
 }
 
 func (s suspect) stall() diagnosis.Stall {
@@ -121,6 +123,8 @@ func (s suspect) stall() diagnosis.Stall {
 	switch {
 	case s.doubt: // the group stands there if it owes the records below its implied offset
 		stall.Offset, stall.Unproven = min(s.Offset, s.in.Start), true
+	case s.isUndecided() && s.Queue:
+		stall.Offset, stall.Unproven = s.unfinished, true
 	case s.isUndecided():
 		stall.Offset, stall.Unproven = s.Offset, true
 	default:

@@ -49,7 +49,6 @@ func (g *group) reset(from share.Progress) *kerr.Error {
 		return kerr.InvalidRequest
 	}
 
-	p.surveys.paused = g.shard.Now() + pauseAfterReset
 	g.settle(p, g.settings())
 	return nil
 }

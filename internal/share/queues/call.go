@@ -212,7 +212,7 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 	c.set.Crowded = p.Paged() && !c.g.shard.Admit(groupCost)
 	c.set.Tight = c.g.tight(c.set) // the keys of its earlier partitions count
 	if c.IsSurvey() {
-		c.survey(p, readable, out)
+		c.survey(p, out)
 		return
 	}
 
@@ -225,7 +225,6 @@ func (c *call) fetch(in *share.Part, out *share.PartReply) {
 
 	c.g.settle(p, c.set) // before the leader is parked: it needs no notice of what this call has freed
 	p.leader, p.fetched = c.Node, c.g.shard.Now()
-	p.surveys.noteGrant(grants, p.Beyond(readable-1), p.fetched)
 	p.parked = p.parked || outcome != share.More
 }
 

@@ -205,12 +205,12 @@ func (g *group) progress() share.Queue {
 	set := g.settings()
 	q := share.Queue{Group: g.id, Native: g.record.Native, Idle: g.idle(), Ordered: set.Ordered, Paused: set.Paused}
 	for _, p := range g.sorted() {
-		at := p.ProgressAt(g.shard.Wall())
-		at.Due.FailingMs = g.streak.failingSince(p, &at, g.shard.Wall())
+		at := p.ProgressAt(set.Wall)
+		at.Due = g.dueWork(p, set)
+		at.Due.FailingMs = g.streak.failingSince(p, &at, set.Wall)
 		at.Due.MayFail = g.streak.inherited >= streakJobs && p.Retries() > 0
 		if set.Ordered {
 			at.Split = p.split.shown(g.shard.Now())
-			g.markAwaited(p, &at.Due)
 		}
 		q.Partitions = append(q.Partitions, at)
 	}

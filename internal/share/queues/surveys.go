@@ -1,7 +1,6 @@
 package queues
 
 import (
-	"slices"
 	"time"
 
 	"sekali/internal/share"
@@ -11,27 +10,28 @@ import (
 // worker's fetch has brought, the coordinator's node sends a survey (share.SurveyorID).
 
 const (
-	// For freshFor after a fetch has reached the end of a partition, the records that arrive count as due whatever their
-	// keys. A survey is wanted after half that time.
-	freshFor = 4 * time.Second
+	// keysLag is how long after the last complete survey the due work may leave out records whose keys are unread, such as
+	// scheduled ones whose time has just come. Surveys follow each other within a second.
+	keysLag = 3 * time.Second
 
-	// surveyPatience is how long the fetches may get no further, before all records with unknown keys count as due. They
+	// surveyPatience is how long the surveys may get no further, before all records with unknown keys count as due. They
 	// cannot be delivered either, as behind a damaged batch.
 	surveyPatience = 30 * time.Second
 
-	// A partition has no survey for a while after a reset, whose further pieces would not apply to the offsets that a
-	// survey has passed, and after it has given up its keys for want of memory.
-	pauseAfterReset = 10 * time.Second
-	pauseAfterTrim  = 10 * time.Minute
+	// pauseAfterTrim is how long a partition has no survey after it has given up its keys for want of memory.
+	pauseAfterTrim = 10 * time.Minute
 )
 
 // surveys is what a partition needs to ask for them, and to wait for them.
 type surveys struct {
-	fresh   time.Duration // until then, the undelivered records count as due
-	patient time.Duration // until then, the due work waits for one
+	current time.Duration // until then, the keys that it has are enough for the due work
+	patient time.Duration // until then, the due work waits for the others
 	paused  time.Duration // until then, there is none
 	next    int64         // the offset that the last one has asked for
-	tail    bool          // the next one is to go on to the undelivered records
+}
+
+func (s *surveys) complete(now time.Duration) {
+	s.current, s.patient = now+keysLag, now+surveyPatience
 }
 
 // Survey names the partitions of one topic in which an ordered queue needs one.
@@ -50,15 +50,21 @@ func (s *Service) Surveys(done func([]Survey)) {
 }
 
 func (g *group) wantedSurveys() (all []Survey) {
-	ordered, now := g.settings().Ordered, g.shard.Now()
+	if g.altering {
+		return nil
+	}
+
+	set, now := g.settings(), g.shard.Now()
 	for _, p := range g.sorted() {
 		s := &p.surveys
-		s.tail = ordered && now >= s.fresh-freshFor/2 && g.tailDecides(p)
-		wanted := s.tail || ordered && p.NeedsKeys()
-		if !wanted {
-			s.patient = now + surveyPatience
+		if !p.LacksKeys() && p.Ripen(set) {
+			g.settle(p, set)
 		}
-		if !wanted || now < s.paused {
+		if !set.Ordered || p.HasKeys() && !p.HasRipe(set.Wall) {
+			s.complete(now)
+			continue
+		}
+		if now < s.paused || !p.NeedsKeys() {
 			continue
 		}
 
@@ -71,44 +77,32 @@ func (g *group) wantedSurveys() (all []Survey) {
 	return all
 }
 
-// tailDecides reports whether the due age depends on the keys of undelivered records. It does not if an earlier record
-// is due since its timestamp.
-func (g *group) tailDecides(p *partition) bool {
-	return !p.LacksKeys() && p.MayBlockTail() && p.DueWork(g.shard.Wall()).Begun < 0
-}
-
-// markAwaited sets the fields of an ordered queue's due work that say which keys it waits for.
-func (g *group) markAwaited(p *partition, due *share.DueWork) {
-	if now := g.shard.Now(); now < p.surveys.patient {
-		due.AwaitsKeys = p.LacksKeys()
-		due.AwaitsTail = due.AwaitsKeys || now >= p.surveys.fresh && p.MayBlockTail()
+// dueWork returns the due work of a partition, and says whether that waits for keys.
+func (g *group) dueWork(p *partition, set *share.Settings) share.DueWork {
+	if !set.Ordered {
+		return p.DueWork(set.Wall, false)
 	}
+
+	s, now := &p.surveys, g.shard.Now()
+	complete := p.HasKeys() && !p.HasRipe(set.Wall)
+	current := complete || now < s.current && !p.LacksKeys()
+
+	work := p.DueWork(set.Wall, current)
+	work.AwaitsKeys = !current && now < s.patient
+	return work
 }
 
 // survey is the end of call.fetch for a survey.
-func (c *call) survey(p *partition, readable int64, out *share.PartReply) {
-	s, now := &p.surveys, c.g.shard.Now()
-	if !s.tail {
-		readable = 0
-	}
-
-	out.Next = p.Survey(readable, c.set)
+func (c *call) survey(p *partition, out *share.PartReply) {
+	out.Next = p.Survey(c.set)
 	out.Starved = out.Next >= 0
-	if !out.Starved && s.tail {
-		s.fresh = now + freshFor
-	}
-	if !out.Starved || out.Next != s.next {
+
+	s, now := &p.surveys, c.g.shard.Now()
+	switch {
+	case p.HasKeys():
+		s.complete(now)
+	case p.LacksKeys() && out.Next != s.next: // a rebuild has an end, however long it takes
 		s.patient = now + surveyPatience
 	}
 	s.next = out.Next
-}
-
-// noteGrant takes the result of a worker's fetch.
-func (s *surveys) noteGrant(grants []share.Span, reachedEnd bool, now time.Duration) {
-	switch {
-	case reachedEnd:
-		s.fresh = now + freshFor
-	case slices.ContainsFunc(grants, func(g share.Span) bool { return g.Count == 1 }): // the next record may be blocked
-		s.fresh = 0
-	}
 }

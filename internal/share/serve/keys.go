@@ -3,8 +3,6 @@ package serve
 import (
 	"fmt"
 
-	"github.com/cespare/xxhash/v2"
-
 	"sekali/batch"
 	"sekali/internal/share"
 )
@@ -47,9 +45,7 @@ func (k *keys) Observe(delta int32, key, _ []byte, _ batch.Headers) {
 	case offset < k.from:
 	case len(k.list) == k.most:
 		k.end = min(k.end, offset)
-	case key == nil:
-		k.list = append(k.list, share.RecordKey{Offset: offset, Key: share.NoKey})
 	default:
-		k.list = append(k.list, share.RecordKey{Offset: offset, Key: share.HashOf(xxhash.Sum64(key))})
+		k.list = append(k.list, share.RecordKey{Offset: offset, Key: share.HashOf(key)})
 	}
 }
