@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
 	"sekali/internal/share"
+	"sekali/internal/vfs"
 )
 
 const dueRecordsMetric = "sekali_queue_due_records"
@@ -47,7 +50,7 @@ func (r *behindNode) restart(t *testing.T) {
 }
 
 func (r behindNode) dueAge(queue string) (_ time.Duration, known bool) {
-	seconds, known := scrape(r.t, r.metrics)[fmt.Sprintf("sekali_queue_due_age_seconds{group=%q}", queue)]
+	seconds, known := scrape(r.t, r.metrics)[fmt.Sprintf("%s{group=%q}", dueAgeMetric, queue)]
 	return time.Duration(seconds * float64(time.Second)), known
 }
 
@@ -175,12 +178,15 @@ func TestARetryBeforeBlockedJobsIsDueSinceItsDelayAfterARestart(t *testing.T) {
 	})
 }
 
+func notBefore(delay time.Duration) []front.Header {
+	return []front.Header{{Name: share.NotBeforeHeader, Value: fmt.Append(nil, time.Now().Add(delay).UnixMilli())}}
+}
+
 // scheduleKeyed appends a job for each key, which is due after a delay.
 func (r behindNode) scheduleKeyed(delay time.Duration, keys ...string) {
 	r.t.Helper()
-	due := []front.Header{{Name: share.NotBeforeHeader, Value: fmt.Append(nil, time.Now().Add(delay).UnixMilli())}}
 	for _, key := range keys {
-		job := front.Record{Key: []byte(key), Headers: due}
+		job := front.Record{Key: []byte(key), Headers: notBefore(delay)}
 		frontWant(r.t, "append", frontAppend(r.ctx, r.c, "t", []front.Record{job}), nil)
 	}
 }
@@ -242,4 +248,48 @@ func TestAScheduledJobBehindAKeyIsNeverDue(t *testing.T) {
 		wantGauge(r.node, dueRecordsMetric, "q", 1, 1)
 		r.wantDueFor("q", 10*time.Second)
 	})
+}
+
+func TestADamagedBatchBehindBlockedJobsIsDue(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		r := startBehind(t, func(c *Config) { c.Store.FS = disk })
+		r.ctx = t.Context()
+		r.block("q", 0)
+		r.addKeyed("blocked", 10)
+		r.addKeyed("free", 10)
+
+		log := must(disk.OpenFile("/data/t-0/00000000000000000000.log", os.O_RDWR, 0))
+		must(log.WriteAt([]byte{7}, 2000))
+		frontWant(t, "damage", errors.Join(log.Datasync(), log.Close()), nil)
+
+		time.Sleep(2 * time.Minute)
+		wantGauge(r.node, dueAgeMetric, "q", 60, 120)
+	})
+}
+
+// No worker can get a job that lies beyond the look-ahead, but one may be waiting there.
+func TestJobsBeyondTheLookAheadHaveAnAgeButAreNotCounted(t *testing.T) {
+	for name, delay := range map[string]time.Duration{"undelivered": 0, "scheduled": 15 * time.Second} {
+		runInBubble(t, name, func(t *testing.T) {
+			r := startWatched(t)
+			r.createOrdered("q")
+			r.addKeyed("blocked", 1)
+
+			job := front.Record{Key: []byte("blocked"), Headers: notBefore(delay)}
+			jobs := slices.Repeat([]front.Record{job}, share.LookAhead/10)
+			for range 15 {
+				frontWant(t, "append", frontAppend(r.ctx, r.c, "t", jobs), nil)
+			}
+
+			r.delayNext("q", time.Hour)
+			if delay > 0 { // a fetch sets them aside
+				must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{Wait: 5 * time.Second}))
+			}
+
+			time.Sleep(time.Minute)
+			wantGauge(r.node, dueAgeMetric, "q", 30, 90)
+			wantGauge(r.node, dueRecordsMetric, "q", 0, 0)
+		})
+	}
 }

@@ -12,6 +12,7 @@ type DueWork struct {
 
 	Records  int64     // below Undelivered, that are due or with a worker
 	HeldKeys []KeyHash // by the records below Undelivered, in no order
+	Room     int64     // how many further records may wait for their keys, before the queue reads no further
 
 	AwaitsKeys bool // an ordered queue is still reading keys, so the fields above are not exact
 
@@ -35,7 +36,7 @@ type Setback struct {
 // DueWork leaves AwaitsKeys, FailingMs and MayFail to the coordinator. A record whose key is not known yet counts as
 // due. With keyed, which needs the lines to be rebuilt, it counts only after the next Ripen and survey.
 func (p *Partition) DueWork(wall int64, keyed bool) DueWork {
-	work := DueWork{Begun: -1, Undelivered: p.end, HeldKeys: p.heldKeys()}
+	work := DueWork{Begun: -1, Undelivered: p.end, HeldKeys: p.heldKeys(), Room: p.roomToLookAhead()}
 	date := func(s Span, due int64) (records int64) {
 		if due > wall {
 			return 0
@@ -134,4 +135,13 @@ func (p *Partition) heldKeys() (keys []KeyHash) {
 		}
 	}
 	return keys
+}
+
+func (p *Partition) roomToLookAhead() int64 {
+	if p.order == nil {
+		return LookAhead
+	}
+
+	blocked := p.held.records - p.order.ready.records
+	return int64(p.order.lookAhead) - blocked
 }

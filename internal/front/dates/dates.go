@@ -54,8 +54,8 @@ type Ask struct {
 	Topic string
 	End   int64 // the last stable offset, or math.MaxInt64 if the caller does not know it
 
-	// Skips, for NewDue, tells the records that are never due, or is nil. With it a Place changes often, so a search
-	// passes only a few of them until the place is asked about again.
+	// Skips, for NewDue, tells the records that are never due, or is nil. That of a place's first ask gets its records
+	// in order. Such a place changes often, so a search passes only a few records until it is asked about again.
 	Skips func(*front.Lent) bool
 
 	Ms int64 // the time of the record; 0: there is none, it has none, or it is not known
@@ -82,7 +82,10 @@ type entry struct {
 	stuck          bool // the last read has not got any further
 
 	ms, at, seenMs, start int64 // as in Ask
-	brief                 bool  // it has Skips, and only one call has asked
+	failedMs              int64 // since when the reads from next on have failed
+
+	skips func(*front.Lent) bool // it belongs to the read under way
+	brief bool                   // it has skips, and only one call has asked
 
 	open openTxns // of a Reader from NewBlocked; it belongs to the read under way
 
@@ -141,8 +144,12 @@ func (r *Reader) Date(ctx context.Context, asks []Ask, newMax int) {
 
 		a.Ms, a.SeenMs, a.Start = e.ms, e.seenMs, e.start
 		a.At = max(e.at, e.first)
-		mayHideDue := !r.complete(e, wall) && e.next < a.End && !e.stuck
-		a.Searching = e.seenMs > 0 && e.sought && !e.failed && (!e.found || mayHideDue)
+
+		mayHideDue := !r.complete(e, wall) && e.next < a.End
+		a.Searching = e.seenMs > 0 && e.sought && !e.failed && (!e.found || mayHideDue && !e.stuck)
+		if e.found && e.failed && mayHideDue { // what cannot be read counts as due
+			a.Ms, a.At = e.failedMs, e.next
+		}
 	}
 }
 
@@ -172,7 +179,7 @@ func (r *Reader) note(asks []Ask) (again, fresh []*Ask) {
 
 		e, old := r.known[a.Place]
 		if !old {
-			e = &entry{first: a.Offset, next: a.Offset}
+			e = &entry{first: a.Offset, next: a.Offset, skips: a.Skips}
 			r.known[a.Place] = e
 		}
 		a.known = e
@@ -247,12 +254,11 @@ func (r *Reader) begin(a *Ask) (ended <-chan struct{}) {
 		options.MaxBytes = moreBytes
 	}
 
-	skips := a.Skips
 	go func() {
 		if r.blocked {
 			r.learn(e, r.readBlocked(e, from, options))
 		} else {
-			r.learn(e, r.search(e, from, options, skips))
+			r.learn(e, r.search(e, from, options))
 		}
 		<-r.turns
 	}()
@@ -270,9 +276,9 @@ type result struct {
 
 // search reads until it has the answer or the end, in fetches that grow. After each it keeps how far it has come, and
 // lets the other places have a turn.
-func (r *Reader) search(e *entry, from front.Position, options front.ReadOptions, skips func(*front.Lent) bool) result {
+func (r *Reader) search(e *entry, from front.Position, options front.ReadOptions) result {
 	for {
-		got := r.read(from, options, skips)
+		got := r.read(from, options, e.skips)
 		if !got.unread || !r.pass(e, got, options.MaxBytes) {
 			return got
 		}
@@ -346,6 +352,9 @@ func (r *Reader) learn(e *entry, got result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(e.reading)
+	if got.err != nil && !e.failed {
+		e.failedMs = r.clk.Wall()
+	}
 	e.reading, e.failed = nil, got.err != nil
 	e.stuck = got.next <= e.next && !got.unread
 

@@ -2,7 +2,7 @@
 //
 // The coordinator knows that of the records that a fetch has seen. The rest of a partition is its *tail*, in which a
 // record may be scheduled, or blocked by an earlier one with its key. Only a read can tell, so the Counter reads the
-// tails as a client, and remembers them (window.go). A record thus costs one read, however often it is counted.
+// tails as a client, and remembers them (window.go). While it has room for that, a record costs one read.
 package duecount
 
 import (
@@ -18,8 +18,7 @@ import (
 )
 
 const (
-	// Max is where a count stops, which bounds what a backlog costs to read. Workers cannot lock nearly as many records
-	// at the defaults.
+	// Max is where a count stops, so that a large backlog is not read whole.
 	Max = 100_000
 
 	// Unknown stands for a count that is not known yet.
@@ -32,7 +31,7 @@ const (
 	// stretchesMax is how many the windows of all queues may keep, at 32 bytes each.
 	stretchesMax = 1 << 20
 
-	// After a count whose windows had no room for all that it read, the next one waits so many times its duration.
+	// After a count whose windows did not keep all that it read, the next one waits so many times its duration.
 	restFactor = 4
 
 	readsAtOnce = 8
@@ -42,18 +41,17 @@ const (
 type Queue struct {
 	Group   string
 	Ordered bool
+	Unknown bool  // some partition's keys or end are
 	Seen    int64 // the due records below the tails
 	Tails   []Tail
-
-	AwaitsKeys bool // as in share.DueWork, for any partition
-	LacksEnd   bool // a partition's leader has not told where it ends, so a count of 0 proves nothing
 }
 
 // Tail is the records of a partition that no fetch has seen.
 type Tail struct {
 	dates.Ask
-	HeldKeys []share.KeyHash // by the records below it
-	Blocked  int64           // those of them that wait for their keys
+	HeldKeys  []share.KeyHash // as in share.DueWork
+	Room      int64           // likewise
+	Compacted bool            // any record may vanish, so none is remembered
 }
 
 // Counter counts for the queues of one node. Any goroutine may call it.
@@ -116,7 +114,7 @@ func (a *Queue) result(q *queue, now time.Duration) int64 {
 	}
 
 	outdated := q != nil && now-q.began > validFor
-	if a.AwaitsKeys || outdated || a.LacksEnd && records == 0 {
+	if a.Unknown || outdated {
 		return Unknown
 	}
 	return min(records, Max)
@@ -145,7 +143,7 @@ func (c *Counter) begin(asks []Queue) (known map[string]*queue, counting []<-cha
 
 	for _, a := range asks {
 		q := known[a.Group]
-		if q == nil || a.AwaitsKeys {
+		if q == nil || a.Unknown {
 			continue
 		}
 
@@ -165,7 +163,8 @@ func (c *Counter) count(q *queue, ask Queue, stretches int) {
 	began := c.clk.Mono()
 	q.windows = q.windows.movedTo(&ask)
 
-	t := tally{Counter: c, ordered: ask.Ordered, records: ask.Seen, room: stretches - q.windows.stretches()}
+	t := tally{Counter: c, ordered: ask.Ordered, records: ask.Seen, patience: readMax}
+	t.space = stretches - q.windows.stretches()
 	for _, tail := range ask.Tails {
 		t.addTail(&tail, q.windows[keyOf(&ask, &tail)])
 	}

@@ -60,7 +60,7 @@ func (l *log) counter() *Counter {
 // ask is for a queue that has seen the jobs below an offset.
 func (l *log) ask(offset int, ordered bool) Queue {
 	tail := dates.Ask{Place: dates.Place{Offset: int64(offset)}, End: int64(len(l.jobs))}
-	return Queue{Group: "q", Ordered: ordered, Tails: []Tail{{Ask: tail}}}
+	return Queue{Group: "q", Ordered: ordered, Tails: []Tail{{Ask: tail, Room: share.LookAhead}}}
 }
 
 func wantCount(t *testing.T, c *Counter, ask Queue, want int64) {
@@ -179,7 +179,17 @@ func TestWhatCannotBeSeen(t *testing.T) {
 	l := &log{jobs: slices.Repeat([]job{{due: time.Now().Add(time.Hour)}}, 500), damaged: 200}
 	wantCount(t, l.counter(), l.ask(0, false), 300)
 
-	wantCount(t, l.counter(), Queue{Seen: 1, AwaitsKeys: true}, Unknown)
-	wantCount(t, l.counter(), Queue{LacksEnd: true}, Unknown)
-	wantCount(t, l.counter(), Queue{Seen: 1, LacksEnd: true}, 1)
+	wantCount(t, l.counter(), Queue{Seen: 1, Unknown: true}, Unknown)
+}
+
+func TestACountFollowsCompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &log{jobs: make([]job, 500)}
+		c, ask := l.counter(), l.ask(0, false)
+		ask.Tails[0].Compacted = true
+		wantCount(t, c, ask, 500)
+
+		l.jobs[7].marker = true
+		wantCount(t, c, ask, 499)
+	})
 }

@@ -89,7 +89,8 @@ func (b *GroupBacklog) countLag(p *share.Progress) {
 	}
 }
 
-// askTail asks for the first due record that no fetch has seen. If there may be one, it sorts the HeldKeys.
+// askTail asks for the first due record that no fetch has seen. If there may be one, it sorts the HeldKeys. Beyond
+// the look-ahead any record counts, since the queue would leave it waiting whatever its key.
 func (p *partition) askTail(due *share.DueWork) dates.Ask {
 	a, held := p.ask(due.Undelivered), due.HeldKeys
 	if a.Offset >= a.End || len(held) == 0 {
@@ -100,9 +101,14 @@ func (p *partition) askTail(due *share.DueWork) dates.Ask {
 	for _, key := range held {
 		a.Variant += uint64(key)
 	}
+
+	room := due.Room
 	a.Skips = func(record *front.Lent) bool {
-		_, found := slices.BinarySearch(held, share.HashOf(record.Key))
-		return found
+		if _, blocked := slices.BinarySearch(held, share.HashOf(record.Key)); !blocked || room <= 0 {
+			return false
+		}
+		room--
+		return true
 	}
 	return a
 }
@@ -122,11 +128,12 @@ func (m *Queues) CountDue(ctx context.Context) []int64 {
 	for i, p := range m.progress {
 		in, ask := m.Parts[i].in, &asks[m.Parts[i].summary]
 		ask.Seen += p.Due.Records
-		ask.AwaitsKeys = ask.AwaitsKeys || p.Due.AwaitsKeys
-		ask.LacksEnd = ask.LacksEnd || in.stale || in.behind
+		ask.Unknown = ask.Unknown || p.Due.AwaitsKeys || in.stale || in.behind
 
-		if tail := m.tails[i]; !in.stale && tail.Offset < tail.End {
-			ask.Tails = append(ask.Tails, duecount.Tail{Ask: tail, HeldKeys: p.Due.HeldKeys, Blocked: p.Held})
+		if tail := m.tails[i]; tail.Offset < tail.End {
+			ask.Tails = append(ask.Tails, duecount.Tail{
+				Ask: tail, HeldKeys: p.Due.HeldKeys, Room: p.Due.Room, Compacted: in.topic.Config.Compact,
+			})
 		}
 	}
 	return m.w.node.Load().dueCounts.Count(ctx, asks)

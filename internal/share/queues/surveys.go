@@ -88,7 +88,13 @@ func (g *group) dueWork(p *partition, set *share.Settings) share.DueWork {
 	current := complete || now < s.current && !p.LacksKeys()
 
 	work := p.DueWork(set.Wall, current)
-	work.AwaitsKeys = !current && now < s.patient
+	switch {
+	case current:
+	case !p.HasKeys() && !p.NeedsKeys(): // no worker gets the records beyond the look-ahead, but any may be waiting
+		work.Records = p.DueWork(set.Wall, true).Records
+	default:
+		work.AwaitsKeys = now < s.patient
+	}
 	return work
 }
 
