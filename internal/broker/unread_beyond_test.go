@@ -48,7 +48,7 @@ func TestAnOffsetBeyondTheEndIsNoAllClear(t *testing.T) {
 
 func TestAGroupThatIsLongGoneKeepsItsOffsetAndAlarmsNobody(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		r := startBehind(t, func(c *Config) { c.Groups.RetainMs, c.Groups.RetainCheckMs = 120_000, 10_000 })
+		r := startBehind(t).restarted(t, func(c *Config) { c.Groups.RetainMs, c.Groups.RetainCheckMs = 120_000, 10_000 })
 		r.add(time.Hour, time.Hour, time.Hour, time.Hour)
 		r.commit("g", 1)
 		r.trim(3)

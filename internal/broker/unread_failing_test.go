@@ -275,3 +275,37 @@ func TestAGroupThatCrashesAtItsFirstRecordOutlastsTheExpiry(t *testing.T) {
 		}
 	})
 }
+
+func TestJobsThatFailAgainAfterARestartAreDueSinceThen(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		fail := func() {
+			got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 3, Wait: time.Second}))
+			later := front.Verdict{Ack: front.Release, Delay: new(time.Minute)}
+			frontWant(t, "release", r.c.Settle(r.ctx, later, got.Receipts...), nil)
+		}
+
+		r.add(0, 0, 0)
+		fail()
+		r.restart(t)
+		r.describedQueue("q")
+		time.Sleep(time.Minute + time.Second)
+
+		fail()
+		r.wantDueFor("q", time.Minute)
+	})
+}
+
+func TestAWorkerThatOnlyRenewsIsAMemberAfterARestart(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.add(0)
+		got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{Wait: time.Second}))
+
+		r.restart(t)
+		frontWant(t, "renew", r.c.Acknowledge(r.ctx, front.Renew, got.Receipts...), nil)
+		if members := must(r.c.QueueMembers(r.ctx, "q")).Members; len(members) != 1 {
+			t.Errorf("the members are %+v", members)
+		}
+	})
+}

@@ -19,8 +19,9 @@ import (
 // startPay returns a node with the topic pay. Its partitions 0 and 1 each have three records that are an hour old, and
 // partition 2 has none.
 func startPay(t *testing.T) behindNode {
-	r := startBehind(t, func(c *Config) { c.Groups.RetainCheckMs = 10 })
+	r := startBehind(t)
 	r.topic("pay", 3, nil)
+	r = r.restarted(t, func(c *Config) { c.Groups.RetainCheckMs = 10 })
 	r.coordinate()
 
 	r.pay(0, 3, time.Hour)
@@ -394,9 +395,11 @@ func TestAHoldAddsEarlierRecordsAndHidesNoLoss(t *testing.T) {
 	wantGauge(r.node, lostMetric, "late", 3, 3)
 }
 
-func (r behindNode) restarted(t *testing.T) behindNode {
+// restarted returns a node that has not seen its topics being created. It dates their records by their timestamps,
+// up to the first measurement of a reader.
+func (r behindNode) restarted(t *testing.T, change ...func(*Config)) behindNode {
 	r.stop()
-	return startBehind(t, func(c *Config) { c.Store.FS = r.cfg.Store.FS })
+	return startBehind(t, append(change, func(c *Config) { c.Store.FS = r.cfg.Store.FS })...)
 }
 
 func TestLossWithoutAnOffsetOutlastsARestart(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -290,6 +291,13 @@ func TestJobsBeyondTheLookAheadHaveAnAgeButAreNotCounted(t *testing.T) {
 			time.Sleep(time.Minute)
 			wantGauge(r.node, dueAgeMetric, "q", 30, 90)
 			wantGauge(r.node, dueRecordsMetric, "q", 0, 0)
+
+			must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{Wait: 5 * time.Second}))
+			r.c.Leave()
+			time.Sleep(time.Minute)
+			if next := r.describedQueue("q").NextStep; !strings.HasPrefix(next, "More workers do not help") {
+				t.Errorf("the next step is %q", next)
+			}
 		})
 	}
 }

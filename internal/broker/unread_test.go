@@ -14,6 +14,7 @@ import (
 	"sekali/internal/clock"
 	"sekali/internal/front"
 	"sekali/internal/front/queueadmin"
+	"sekali/internal/health/diagnosis"
 	"sekali/internal/share"
 	"sekali/internal/testkit/rawclient"
 )
@@ -98,7 +99,7 @@ func wantAge(n *node, metric, group string, age time.Duration) {
 
 func TestGroupAge(t *testing.T) {
 	t.Parallel()
-	r := startBehind(t)
+	r := startBehind(t).restarted(t)
 	r.add(5*time.Hour, 2*time.Hour)
 	r.transact(nil, 4)
 	r.transact(errors.New("abort"), 6)
@@ -128,6 +129,35 @@ func TestGroupAge(t *testing.T) {
 	wantGauge(r.node, ageMetric, "first", 0, 0)
 }
 
+func TestABackfillIntoANewTopicAgesFromItsArrival(t *testing.T) {
+	t.Parallel()
+	r := startBehind(t)
+	r.add(5 * time.Hour)
+	r.commit("g", 0)
+	frontWant(t, "begin", r.c.BeginQueue(r.ctx, "q", "t"), nil)
+
+	wantGauge(r.node, ageMetric, "g", 0.001, 300)
+	wantGauge(r.node, dueAgeMetric, "q", 0.001, 300)
+}
+
+func TestAQueueHasABacklogInATopicThatWasCreatedAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		must(queueadmin.Ensure(r.ctx, r.c, "q", "t", nil))
+		frontWant(t, "delete", r.c.DeleteTopic(r.ctx, "t"), nil)
+		frontWant(t, "create", r.c.EnsureTopic(r.ctx, "t", 2, nil), nil)
+
+		r.add(0, 0, 0)
+		time.Sleep(time.Minute)
+		r.wantDueFor("q", time.Minute)
+		wantGauge(r.node, dueRecordsMetric, "q", 3, 3)
+		r.wantStalled("q", diagnosis.NoWorker)
+		if q := r.describedQueue("q"); q.Depth != 3 || len(q.Problems) > 0 {
+			t.Errorf("the queue has the depth %d, and the problems %q", q.Depth, q.Problems)
+		}
+	})
+}
+
 func TestRecordFromTheFutureAgesFromWhenItWasSeen(t *testing.T) {
 	t.Parallel()
 	r := startBehind(t)
@@ -149,7 +179,7 @@ func TestUnreadBytesUseUpRetention(t *testing.T) {
 
 func TestOldestGroupIsShownAmongManyThatLagMore(t *testing.T) {
 	t.Parallel()
-	r := startBehind(t)
+	r := startBehind(t).restarted(t)
 	r.add(0, 0, time.Hour)
 	for i := range 500 {
 		r.commit(fmt.Sprint("busy", i), 0)
@@ -161,7 +191,10 @@ func TestOldestGroupIsShownAmongManyThatLagMore(t *testing.T) {
 func TestGroupAgeOfTieredRecords(t *testing.T) {
 	t.Parallel()
 	b := newBucket()
-	p, _ := startTiered(t, b)
+	p, fs := startTiered(t, b)
+	p.stop() // the next node goes by the timestamps
+	p = tieredAt(startNodeOn(t, fs, tiersTo(t, b)).node)
+
 	err := p.Front().As(front.Owner).Commit(frontContext(t), "g", []front.Position{offsetIn("t", 3)})
 	frontWant(t, "commit", err, nil)
 
@@ -331,14 +364,17 @@ func testAgeAndLossWithoutAReplicaOnTheCoordinator(t *testing.T) {
 	leader := c.node(n.nodeID%3 + 1)
 	c.create("t1", 1, leader.nodeID)
 
-	hourAgo := time.Now().Add(-time.Hour).UnixMilli()
-	batch := rawclient.BatchAt(hourAgo, 0, -1, -1, -1, 10, 1)
+	batch := rawclient.BatchAt(time.Now().UnixMilli(), 0, -1, -1, -1, 10, 1)
 	eventually(t, "the records", func() bool {
 		return produced(t, leader.dial(), rawclient.Produce(9, "t1", 0, batch)).ErrorCode == 0
 	})
+	time.Sleep(2 * time.Minute)
+
 	mustCommitOn(n, stopped, 1)
 	mustCommitOn(n, returns, 2)
-	wantAge(n, ageMetric, stopped, time.Hour)
+	if age := scrape(t, n.metrics)[fmt.Sprintf("%s{group=%q}", ageMetric, stopped)]; age < 120 || age > 125 {
+		t.Errorf("the age is %v s", age)
+	}
 
 	call[*kmsg.DeleteRecordsResponse](t, leader.dial(), &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 10_000,
 		Topics: []kmsg.DeleteRecordsRequestTopic{
@@ -347,12 +383,12 @@ func testAgeAndLossWithoutAReplicaOnTheCoordinator(t *testing.T) {
 	mustCommitOn(n, returns, 10)
 	wantGauge(n, ageMetric, returns, 0, 0)
 	wantGauge(n, lostMetric, returns, 4, 4)
-	wantAge(n, ageMetric, stopped, time.Hour)
+	wantAge(n, ageMetric, stopped, 2*time.Minute)
 
 	c.cutBetween(n.nodeID, leader.nodeID)
 	defer c.heal()
 	wantGauge(n, "sekali_group_lag", stopped, 0, 0)
-	wantAge(n, ageMetric, stopped, time.Hour)
+	wantAge(n, ageMetric, stopped, 2*time.Minute)
 }
 
 func TestQueueAgeCountsOnlyDueWork(t *testing.T) {

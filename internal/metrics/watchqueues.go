@@ -75,12 +75,13 @@ func (m *Metrics) WatchQueues(q *queues.Service, u *unread.Watcher, clk clock.Cl
 		lag: series.NewDesc("sekali_queue_lag",
 			"The queue's depth, which is the offsets that it has not finished. It should not keep growing.", "group"),
 		due: series.NewDesc("sekali_queue_due_records",
-			"Records that workers have, or could get now, counted up to 100,000. Records do not count while they are "+
-				"delayed, parked or blocked behind their key.", "group"),
+			"Records that workers have, or that wait for a worker, counted up to 100,000. Records do not count while they "+
+				"are delayed, parked or blocked behind their key.", "group"),
 		dueAge: series.NewDesc("sekali_queue_due_age_seconds",
-			"How long the oldest due record has been due, but at most the time since it arrived. Records do not count "+
-				"while they are delayed, parked, blocked behind their key, or with a worker for a retry, unless the queue "+
-				"keeps failing jobs and finishes none. Once a blocked record has its turn, its whole wait counts.", "group"),
+			"How long the oldest due record has been due. Records do not count while they are delayed, parked, blocked "+
+				"behind their key, or with a worker for a retry. Once a blocked record has its turn, its whole wait "+
+				"counts. While the queue keeps failing jobs and finishes none, the age rises although the jobs back off.",
+			"group"),
 		records: series.NewDesc("sekali_queue_records",
 			"Delivered records that are not finished. They are `available` again, `locked` by a worker, `claimed` "+
 				"(acknowledged in an open transaction), or `dead` (their dead letter is not written yet). `dead` should not "+

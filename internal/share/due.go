@@ -138,10 +138,14 @@ func (p *Partition) heldKeys() (keys []KeyHash) {
 }
 
 func (p *Partition) roomToLookAhead() int64 {
-	if p.order == nil {
-		return LookAhead
+	o := p.order
+	if o == nil {
+		return int64(reach(LookAhead))
 	}
 
-	blocked := p.held.records - p.order.ready.records
-	return int64(p.order.lookAhead) - blocked
+	blocked := p.held.records - o.ready.records
+	if o.full() {
+		return int64(o.lookAhead) - blocked
+	}
+	return int64(reach(o.lookAhead)) - blocked
 }

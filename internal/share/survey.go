@@ -39,12 +39,14 @@ func (p *Partition) unreadBelowEnd() (offset int64, found bool) {
 	return w.First, found && w.First < p.end
 }
 
-// wantedBySurvey is unreadBelowEnd while there is room for more keys. The last outline of a fetch may exceed the
-// look-ahead, so a survey may too.
+// wantedBySurvey is unreadBelowEnd while there is room for more keys.
 func (p *Partition) wantedBySurvey() (offset int64, found bool) {
 	offset, found = p.unreadBelowEnd()
-	return offset, found && p.order.blocked() < p.order.lookAhead*5/4
+	return offset, found && p.order.blocked() < reach(p.order.lookAhead)
 }
+
+// reach bounds the records that can wait for their keys, since the last outline of a fetch may exceed the look-ahead.
+func reach(lookAhead int) int { return lookAhead * 5 / 4 }
 
 // noteRebuilt ends a grant.
 func (p *Partition) noteRebuilt() {

@@ -82,6 +82,7 @@ type Stall struct {
 	Locked  bool // some worker has records of the queue
 	Failing bool // the queue keeps failing jobs, and finishes none
 	MayFail bool // it may have done so under an earlier coordinator, and has finished none since
+	Jammed  bool // so many of its records wait for their keys that it reads no further, and it has none to deliver
 
 	// ImpliedElsewhere is Implied for another partition, whose records wait or may wait.
 	ImpliedElsewhere bool

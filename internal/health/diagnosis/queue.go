@@ -17,9 +17,19 @@ var queueSteps = map[Cause]string{
 		"their errors. If there are none, see `sekali cluster status`.",
 }
 
+const unjam = "More workers do not help. `sekali queue describe` names the waiting keys: let the first record of " +
+	"each succeed, or dismiss it."
+
+// isJammed reports whether the look-ahead explains the stall, and not the workers.
+func (d *Diagnosis) isJammed() bool {
+	return d.Jammed && (d.Cause == NoWorker || d.Cause == NoProgress)
+}
+
 // queueReason is empty if the reason of a group fits.
 func (d *Diagnosis) queueReason() string {
 	switch {
+	case d.isJammed():
+		return "So many records wait behind their keys that it reads no further, and no worker can get a later one."
 	case d.Queue && d.Cause == NoWorker:
 		return "It has no worker."
 	case d.Cause == Failures:

@@ -109,6 +109,9 @@ func (d *Diagnosis) remedy() string {
 	if d.Txn.Decided {
 		return "It ends once all its partitions are available: see `sekali cluster status`."
 	}
+	if d.isJammed() {
+		return unjam
+	}
 	if next := queueSteps[d.Cause]; d.Queue && next != "" {
 		return next
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"sekali/internal/clock"
 	"sekali/internal/front/dates"
 	"sekali/internal/group"
 	"sekali/internal/node/holes"
@@ -48,6 +49,9 @@ type logHistory struct {
 type logHistories struct {
 	mu sync.Mutex
 	of map[partitionKey]logHistory
+
+	catalog *store.Catalog // the latest that follow has seen
+	seenAt  time.Duration  // monotonic
 }
 
 func (m *logHistories) get(k partitionKey) logHistory {
@@ -65,11 +69,34 @@ func (m *logHistories) update(k partitionKey, change func(*logHistory)) {
 	m.of[k] = found
 }
 
-// prune forgets deleted topics.
-func (m *logHistories) prune(c *store.Catalog) {
+// follow returns the present catalog. It forgets deleted topics, and notes that new partitions had no record at the
+// call before.
+func (m *logHistories) follow(s *store.Store, clk clock.Clock) *store.Catalog {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.of, func(k partitionKey, _ logHistory) bool { return c.ByID[k.topic] == nil })
+
+	old, oldAt := m.catalog, m.seenAt
+	m.seenAt = clk.Mono()
+	m.catalog = s.Catalog()
+	if old == nil || old == m.catalog {
+		return m.catalog
+	}
+
+	maps.DeleteFunc(m.of, func(k partitionKey, _ logHistory) bool { return m.catalog.ByID[k.topic] == nil })
+	for id, t := range m.catalog.ByID {
+		known := 0
+		if was := old.ByID[id]; was != nil {
+			known = len(was.Partitions)
+		}
+
+		for number := known; number < len(t.Partitions); number++ {
+			key := partitionKey{id, int32(number)}
+			h := m.of[key]
+			h.samples = endSamples{{at: oldAt}}
+			m.of[key] = h
+		}
+	}
+	return m.catalog
 }
 
 // LocalEnds returns the ends of a log of this node. It reads the log only in a topic with message ids, and only once
@@ -164,7 +191,7 @@ type view struct {
 
 func (w *Watcher) newView() *view {
 	node := w.node.Load()
-	return &view{w, w.clk.Mono(), node.Store.Catalog(), node.Leaders(), map[group.TP]*partition{}}
+	return &view{w, w.clk.Mono(), w.logs.follow(node.Store, w.clk), node.Leaders(), map[group.TP]*partition{}}
 }
 
 // partition returns nil if the partition does not exist or its ends are not known.

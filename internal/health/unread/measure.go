@@ -58,8 +58,8 @@ type GroupBacklog struct {
 	used    float64       // likewise
 	blocked bool          // it lies behind an open transaction
 
-	locked, failing, mayFail bool  // as in diagnosis.Stall
-	unfinished               int64 // the first such offset of a queue
+	locked, failing, mayFail, jammed bool  // as in diagnosis.Stall
+	unfinished                       int64 // the first such offset of a queue
 
 	uncommitted bool // the group has never committed anything, so its members may have finished every record
 	unplaced    bool // records lie below an implied offset, and the group may or may not have begun after them

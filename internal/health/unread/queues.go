@@ -59,7 +59,7 @@ func (w *Watcher) measureQueues(v *view, all []share.Queue) *Queues {
 			b := GroupBacklog{
 				Group: q.Group, Queue: true, Offset: unread, Unknown: in.stale || in.behind, Abandoned: q.Paused,
 				in: in, done: unread - p.Lag(unread), summary: i, locked: working, failing: p.Due.FailingMs > 0,
-				mayFail: p.Due.MayFail, unfinished: p.Start,
+				mayFail: p.Due.MayFail, jammed: p.Stalled && p.Due.Records == 0, unfinished: p.Start,
 			}
 			if b.failing || b.mayFail {
 				b.done = whileFailing

@@ -97,6 +97,7 @@ func New(clk clock.Clock, log *slog.Logger) *Watcher {
 func (w *Watcher) Attach(n Node) {
 	stored := notes.Store{Meta: store.TierMeta{MetadataStore: n.Meta, Store: n.Store}, Clock: w.clk}
 	w.states.see(stored.State())
+	w.logs.follow(n.Store, w.clk)
 
 	w.node.Store(&attached{
 		Node:       n,
@@ -205,7 +206,6 @@ func (w *Watcher) poll(ctx context.Context) {
 
 	w.losses.expire()
 	node.NoRecords.Prune(ctx)
-	w.logs.prune(node.Store.Catalog())
 	node.timestamps.Forget(3 * pollEvery)
 	node.blocked.Forget(3 * pollEvery)
 	node.dueTimes.Forget(3 * pollEvery)

@@ -112,7 +112,8 @@ func compareTPs(a, b *GroupBacklog) int {
 func (b *GroupBacklog) stallAt(offset int64) diagnosis.Stall {
 	in := diagnosis.Partition{Topic: b.in.topic.Name, Number: b.in.number}
 	return diagnosis.Stall{
-		Partition: in, Offset: offset, Queue: b.Queue, Locked: b.locked, Failing: b.failing, MayFail: b.mayFail,
+		Partition: in, Offset: offset, Queue: b.Queue,
+		Locked: b.locked, Failing: b.failing, MayFail: b.mayFail, Jammed: b.jammed,
 	}
 }
 

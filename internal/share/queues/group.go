@@ -218,21 +218,20 @@ func (g *group) progress() share.Queue {
 	for _, name := range sortedKeys(g.record.Fresh) {
 		if g.record.Fresh[name].NameOnly() {
 			q.Deleted = append(q.Deleted, name)
-		} else {
-			q.Unfetched = append(q.Unfetched, g.unfetched(name, set)...)
 		}
+		q.Unfetched = append(q.Unfetched, g.unfetched(name, set)...)
 	}
 	return q
 }
 
-// unfetched is share.Queue.Unfetched for a topic that the group has begun.
+// unfetched is share.Queue.Unfetched for a topic that the group has begun, or for one that has taken its name.
 func (g *group) unfetched(topic string, set *share.Settings) (all []share.TP) {
-	fresh := g.record.Fresh[topic]
 	id, partitions, exists := g.shard.Topic(topic)
-	if !exists || id != fresh.ID {
+	if !exists {
 		return nil
 	}
 
+	fresh := g.fresh(share.TP{Topic: topic, ID: id}, partitions)
 	for n := range partitions {
 		tp := share.TP{Topic: topic, ID: id, Partition: n}
 		if g.parts[tp] == nil && (set.Start == share.Earliest || !fresh.Has(n)) {

@@ -21,6 +21,7 @@ const (
 type streak struct {
 	jobs      []job // the first streakJobs
 	inherited int64 // the failed jobs that were loaded; it is not stored whether any job was finished after them
+	loadedMs  int64
 
 	firstMs, lastMs int64
 	sinceMs         int64 // when it became more than a few poison jobs; 0: it has not
@@ -40,7 +41,7 @@ func (s *streak) note(p *partition, e *share.Effects, set *share.Settings) {
 
 	for _, failed := range e.Setbacks {
 		if set.Wall > s.endsMs {
-			*s = streak{firstMs: set.Wall, inherited: s.inherited}
+			*s = streak{firstMs: set.Wall, inherited: s.inherited, loadedMs: s.loadedMs}
 		}
 		s.lastMs, p.failedMs = set.Wall, set.Wall
 		s.endsMs = max(s.endsMs, max(failed.Due, set.Wall)+set.Lock.Milliseconds()+streakSlackMs)
@@ -52,6 +53,9 @@ func (s *streak) note(p *partition, e *share.Effects, set *share.Settings) {
 		}
 		if s.sinceMs == 0 && (len(s.jobs) == streakJobs || failed.Endless) {
 			s.sinceMs = set.Wall
+			if s.inherited >= streakJobs { // it is not their first round
+				s.sinceMs = s.loadedMs
+			}
 		}
 	}
 }

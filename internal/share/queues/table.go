@@ -88,6 +88,7 @@ func (t *Table) Restore(live *share.Replay) error {
 		g := t.add(s.ID, s.Group)
 		g.pending.record = g.pending.record || g.pending.spare || s.Incomplete
 		g.pending.spent = s.Spent
+		g.streak.loadedMs = t.shard.Wall()
 		for tp, p := range s.Partitions {
 			g.parts[tp] = t.newPartition(p)
 			g.streak.inherited += p.Retries()

@@ -48,7 +48,8 @@ func (g *group) serveTake(in *share.Call, fetches bool) {
 		return
 	}
 
-	if w == nil && fetches && in.Worker.ID != "" {
+	renews := slices.ContainsFunc(in.Parts, func(p share.Part) bool { return slices.ContainsFunc(p.Acks, isRenewal) })
+	if w == nil && (fetches || renews) && in.Worker.ID != "" {
 		w = g.addWorker(in.Worker)
 	}
 	if w == nil {
@@ -67,6 +68,8 @@ func (g *group) serveTake(in *share.Call, fetches bool) {
 		}
 	}
 }
+
+func isRenewal(a share.Ack) bool { return a.Type == share.Renew }
 
 func (g *group) addWorker(who share.Worker) *worker {
 	if len(g.workers) >= g.settings().SizeMax || !g.shard.Admit(workerCost) {
