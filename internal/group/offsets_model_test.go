@@ -73,6 +73,7 @@ const modelParts = 3
 
 // did adds an event if the call wrote something.
 func (o *offsetsRun) did(e event, call func()) {
+	o.advance(0) // a rewrite that is due would write before the call does
 	e.at = o.j.End()
 	call()
 	if o.j.End() > e.at {
