@@ -10,12 +10,16 @@ import (
 
 	"sekali/internal/front/fronttag"
 	"sekali/internal/testkit"
+	"sekali/sekalitest"
 )
 
 func TestGroupDescribeShowsAgeAndLoss(t *testing.T) {
-	x := withDaemon(t)
+	b := sekalitest.Start(t)
+	x := toolsOf(t, b)
 	x.must("topic", "create", "orders", "--partitions", "2", "--set", "retention.ms=-1")
 	x.fill("orders", 2, 10)
+	b.Restart() // it then knows only the timestamps
+
 	x.must("group", "reset-offsets", "g", "--topic", "orders:0", "--to-latest", "--execute")
 	if out := x.must("group", "describe", "g"); strings.Contains(out, "oldest") || strings.Contains(out, "lost") {
 		t.Errorf("a group that has read everything: %q", out)

@@ -106,8 +106,9 @@ func attachUnread(s *Server) {
 	s.unread.Attach(unread.Node{
 		Groups: s.engine.Groups().Summaries, Store: s.store, Meta: s.meta, Client: s.front.As(front.Owner),
 		Describe: s.engine.Groups().Describe, NoRecords: s.core.NoRecords(),
-		Hold:    s.heldLists.Of,
-		Leaders: func() unread.Leaders { return &leaderEnds{s: s} },
+		Hold:      s.heldLists.Of,
+		Leaders:   func() unread.Leaders { return &leaderEnds{s: s} },
+		IsCurrent: func() bool { return !s.clustered || s.core.Agent().Current() },
 
 		Queues: s.engine.Groups().Queues().All, DescribeQueue: s.engine.Groups().Queues().Describe,
 

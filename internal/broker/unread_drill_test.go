@@ -38,6 +38,8 @@ const (
 func TestAlertDrill(t *testing.T) {
 	runInBubble(t, "restart", func(t *testing.T) {
 		r := startBehind(t)
+		frontWant(t, "create", r.c.EnsureTopic(r.ctx, "history", 1, nil), nil) // so that its timestamps count
+		r = r.restarted(t)
 		r.coordinate()
 		runAlertDrill(t, r.node, func() *node { return r.restarted(t).node })
 	})

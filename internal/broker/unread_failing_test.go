@@ -296,6 +296,22 @@ func TestJobsThatFailAgainAfterARestartAreDueSinceThen(t *testing.T) {
 	})
 }
 
+func TestJobsThatFailForTheFirstTimeAfterARestartHaveNoAge(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		for range 2 {
+			r.restart(t)
+			time.Sleep(time.Minute)
+
+			r.add(0, 0, 0)
+			got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{MaxRecords: 3, Wait: time.Second}))
+			later := front.Verdict{Ack: front.Release, Delay: new(time.Hour)}
+			frontWant(t, "release", r.c.Settle(r.ctx, later, got.Receipts...), nil)
+		}
+		r.wantDueFor("q", 0)
+	})
+}
+
 func TestAWorkerThatOnlyRenewsIsAMemberAfterARestart(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := startWatched(t)

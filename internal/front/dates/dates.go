@@ -147,7 +147,7 @@ func (r *Reader) Date(ctx context.Context, asks []Ask, newMax int) {
 
 		mayHideDue := !r.complete(e, wall) && e.next < a.End
 		a.Searching = e.seenMs > 0 && e.sought && !e.failed && (!e.found || mayHideDue && !e.stuck)
-		if e.found && e.failed && mayHideDue { // what cannot be read counts as due
+		if e.found && e.failed && e.next < a.End && e.failedMs < e.ms { // what cannot be read counts as due
 			a.Ms, a.At = e.failedMs, e.next
 		}
 	}

@@ -110,3 +110,32 @@ func TestASearchThroughScheduledRecordsIsUnfinishedAndThenEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestWhatCannotBeReadStaysDueWhenAScheduledRecordBeforeItIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, began := &damagedLog{}, time.Now()
+		r := NewDue(log, clock.Real(), func(*front.Lent) int64 { return began.Add(time.Minute).UnixMilli() })
+
+		for range 10 {
+			asks := []Ask{{End: 2}}
+			r.Date(t.Context(), asks, 1)
+			if got := asks[0]; got.Ms != began.UnixMilli() || got.At != 1 {
+				t.Fatalf("after %v the answer is %+v", time.Since(began), got)
+			}
+			time.Sleep(10 * time.Second)
+		}
+	})
+}
+
+// damagedLog has one record, and one behind it that cannot be read.
+type damagedLog struct{}
+
+func (damagedLog) Lend(_ context.Context, from front.Position, _ front.ReadOptions,
+	to front.Borrower) (front.Page, error) {
+	if from.Offset > 0 {
+		return front.Page{Next: from}, errors.New("the batch is damaged")
+	}
+
+	to.Take(&front.Lent{})
+	return front.Page{Next: front.Position{Offset: 1}, End: 2}, nil
+}

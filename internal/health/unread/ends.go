@@ -71,13 +71,17 @@ func (m *logHistories) update(k partitionKey, change func(*logHistory)) {
 
 // follow returns the present catalog. It forgets deleted topics, and notes that new partitions had no record at the
 // call before.
-func (m *logHistories) follow(s *store.Store, clk clock.Clock) *store.Catalog {
+func (m *logHistories) follow(n *Node, clk clock.Clock) *store.Catalog {
+	if !n.IsCurrent() { // a partition that it lacks may have records already
+		return n.Store.Catalog()
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	old, oldAt := m.catalog, m.seenAt
 	m.seenAt = clk.Mono()
-	m.catalog = s.Catalog()
+	m.catalog = n.Store.Catalog()
 	if old == nil || old == m.catalog {
 		return m.catalog
 	}
@@ -91,9 +95,9 @@ func (m *logHistories) follow(s *store.Store, clk clock.Clock) *store.Catalog {
 
 		for number := known; number < len(t.Partitions); number++ {
 			key := partitionKey{id, int32(number)}
-			h := m.of[key]
-			h.samples = endSamples{{at: oldAt}}
-			m.of[key] = h
+			if _, measured := m.of[key]; !measured {
+				m.of[key] = logHistory{samples: endSamples{{at: oldAt}}}
+			}
 		}
 	}
 	return m.catalog
@@ -191,7 +195,7 @@ type view struct {
 
 func (w *Watcher) newView() *view {
 	node := w.node.Load()
-	return &view{w, w.clk.Mono(), w.logs.follow(node.Store, w.clk), node.Leaders(), map[group.TP]*partition{}}
+	return &view{w, w.clk.Mono(), w.logs.follow(&node.Node, w.clk), node.Leaders(), map[group.TP]*partition{}}
 }
 
 // partition returns nil if the partition does not exist or its ends are not known.

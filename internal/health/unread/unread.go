@@ -47,6 +47,8 @@ type Node struct {
 	Queues        func(done func([]share.Queue)) // that the node coordinates
 	DescribeQueue func(id string, done func(queues.Info, *kerr.Error))
 
+	IsCurrent func() bool // the node has caught up with the metadata
+
 	NoRecords    *norecords.Table
 	Transactions func(context.Context) *diagnosis.Transactions // asks all nodes
 }
@@ -97,7 +99,7 @@ func New(clk clock.Clock, log *slog.Logger) *Watcher {
 func (w *Watcher) Attach(n Node) {
 	stored := notes.Store{Meta: store.TierMeta{MetadataStore: n.Meta, Store: n.Store}, Clock: w.clk}
 	w.states.see(stored.State())
-	w.logs.follow(n.Store, w.clk)
+	w.logs.follow(&n, w.clk)
 
 	w.node.Store(&attached{
 		Node:       n,

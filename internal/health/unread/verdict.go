@@ -137,6 +137,7 @@ func (s suspect) stall() diagnosis.Stall {
 		for i := range s.parts {
 			o := &s.parts[i]
 			stall.ImpliedElsewhere = stall.ImpliedElsewhere || o.in != s.in && (o.unplaced || o.atRisk && o.waited > 0)
+			stall.Jammed = stall.Jammed && (o.jammed || o.waited == 0)
 			stall.Overtaken = stall.Overtaken || !o.Implied && o.Lost > 0 && o.Offset < o.in.Start && o.waited > 0
 		}
 	}

@@ -49,6 +49,9 @@ func (s *Service) Call(in share.Call, done func(share.Reply)) {
 		if fetches {
 			g.noteFetch(&in, &c.reply)
 		}
+		if c.renewed && !in.Session { // after a load, nothing else tells of a worker that is busy with one job
+			g.serveTake(&in, true)
+		}
 
 		if !c.binding {
 			r.respond(false, func() { done(c.reply) })
@@ -110,6 +113,7 @@ type call struct {
 	budget  share.Budget
 	reply   share.Reply
 	binding bool // the reply reports something that must be committed
+	renewed bool // a lock
 }
 
 // run applies the call to the group's memory, and fills in reply and binding.
@@ -169,6 +173,7 @@ func (c *call) acknowledge(in *share.Part) int16 {
 		return kerr.InvalidRequest.Code
 	}
 
+	c.renewed = c.renewed || slices.ContainsFunc(in.Acks, func(a share.Ack) bool { return a.Type == share.Renew })
 	if in.Fetch {
 		c.g.settle(p, c.set) // records that are dropped leave the window
 	}

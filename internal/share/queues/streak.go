@@ -53,11 +53,17 @@ func (s *streak) note(p *partition, e *share.Effects, set *share.Settings) {
 		}
 		if s.sinceMs == 0 && (len(s.jobs) == streakJobs || failed.Endless) {
 			s.sinceMs = set.Wall
-			if s.inherited >= streakJobs { // it is not their first round
+			if s.goesOnFromLoad(failed, set) {
 				s.sinceMs = s.loadedMs
 			}
 		}
 	}
+}
+
+// goesOnFromLoad reports whether a failure can be the next round of the jobs that were loaded.
+func (s *streak) goesOnFromLoad(failed share.Setback, set *share.Settings) bool {
+	roundMs := (set.BackoffMax + set.Lock).Milliseconds() + streakSlackMs
+	return s.inherited >= streakJobs && failed.Count > 1 && set.Wall-s.loadedMs <= roundMs
 }
 
 // failingSince returns share.DueWork.FailingMs.

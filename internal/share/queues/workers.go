@@ -36,8 +36,8 @@ type worker struct {
 	clearing  bool          // see chooseToClear
 }
 
-// serveTake notes a call without a session.
-func (g *group) serveTake(in *share.Call, fetches bool) {
+// serveTake notes a call without a session. Only one that fetches or has renewed a lock shows a worker.
+func (g *group) serveTake(in *share.Call, works bool) {
 	w := g.workers[in.Worker.ID]
 	if in.Worker.Leaves {
 		g.forgetWorker(w)
@@ -48,8 +48,7 @@ func (g *group) serveTake(in *share.Call, fetches bool) {
 		return
 	}
 
-	renews := slices.ContainsFunc(in.Parts, func(p share.Part) bool { return slices.ContainsFunc(p.Acks, isRenewal) })
-	if w == nil && (fetches || renews) && in.Worker.ID != "" {
+	if w == nil && works && in.Worker.ID != "" {
 		w = g.addWorker(in.Worker)
 	}
 	if w == nil {
@@ -68,8 +67,6 @@ func (g *group) serveTake(in *share.Call, fetches bool) {
 		}
 	}
 }
-
-func isRenewal(a share.Ack) bool { return a.Type == share.Renew }
 
 func (g *group) addWorker(who share.Worker) *worker {
 	if len(g.workers) >= g.settings().SizeMax || !g.shard.Admit(workerCost) {
