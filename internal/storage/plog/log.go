@@ -227,8 +227,8 @@ type Log struct {
 	// Taken in this order, each before mu: one compaction, one housekeeper (Tick, Close, Delete, Truncate), one Persist,
 	// one writer of the epoch checkpoint, one change of the epoch cache. The last is never held while mu is taken: a
 	// replicated log takes it under mu.
-	cleaner     sync.Mutex
-	chore       sync.Mutex
+	cleaner     slowLock
+	chore       slowLock
 	marks       sync.Mutex
 	epochWriter sync.Mutex
 	epochMu     sync.Mutex

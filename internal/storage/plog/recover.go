@@ -82,6 +82,7 @@ func newLog(o Options) *Log {
 		o.Persist = func(MarkKind, int64) error { return nil }
 	}
 	l := &Log{o: o, cfg: o.Config, epoch: o.Epoch, drained: make(chan struct{}, 1)}
+	l.cleaner, l.chore = newSlowLock(), newSlowLock()
 	l.lists.l, l.spares = l, o.Load.Spares.For(o.Dir)
 	l.ids.init(&l.o)
 	return l

@@ -3,6 +3,7 @@ package plog
 import (
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -41,4 +42,36 @@ func TestRetentionObeysWhatIsOrderedDuringItsAnnouncement(t *testing.T) {
 			t.Errorf("after %s was ordered, the log starts at %d", order, start)
 		}
 	}
+}
+
+// A simulated clock would stand still, and the test hang, if the log made others wait for a sync.Mutex.
+func TestTimePassesWhileOthersWaitForAnAnnouncement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r *rig
+		waited := make(chan time.Duration, 2)
+		meanwhile := func() {
+			began := time.Now()
+			for range cap(waited) {
+				go func() {
+					_ = r.log.Close()
+					waited <- time.Since(began)
+				}()
+			}
+			time.Sleep(time.Second)
+		}
+
+		r = newRig(t, smallSegments, func(o *Options) {
+			o.Config.RetainMs = 60_000
+			o.Events = slowAnnouncement{o.Events, meanwhile}
+		})
+		r.putPlain(20)
+		r.clk.Advance(time.Hour)
+		r.ticks(4)
+
+		for range cap(waited) {
+			if got := <-waited; got != time.Second {
+				t.Errorf("Close has waited for %v", got)
+			}
+		}
+	})
 }
