@@ -229,3 +229,26 @@ func TestTruncationOfABusyLog(t *testing.T) {
 		t.Fatalf("faults: %v", faults)
 	}
 }
+
+// A reader's pin keeps such a segment readable, but the log has other leader epochs at its offsets now.
+func TestAScrubPassesOverASegmentThatWasTruncatedAway(t *testing.T) {
+	kept := history{}.grow(1, 2)
+	r := newFollower(t, 2, kept.grow(2, 20), smallSegments)
+
+	segs := r.log.view.Load().segs
+	last := segs[len(segs)-1]
+	if len(segs) < 2 || !last.TryPin() {
+		t.Fatalf("the last of %d segments is not there", len(segs))
+	}
+	defer last.Unpin()
+
+	truncate := sync.OnceValue(func() error {
+		return errors.Join(r.log.Follow(3), r.log.Truncate(3, kept.end()))
+	})
+	r.log.VerifyAnew()
+	err := r.log.Scrub(0, func(_, _ int64) bool { return truncate() == nil })
+
+	if faults := r.ev.faulted(); err != nil || truncate() != nil || len(faults) > 0 {
+		t.Errorf("scrub: %v, truncation: %v, faults: %v", err, truncate(), faults)
+	}
+}

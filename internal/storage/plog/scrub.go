@@ -3,6 +3,7 @@ package plog
 import (
 	"errors"
 	"path"
+	"slices"
 
 	"sekali/batch"
 	"sekali/segment"
@@ -83,14 +84,8 @@ func (l *Log) Scrub(offset int64, pace func(base, bytes int64) bool) (errs error
 		gate.leaveRead()
 		verified := false
 		for n := int64(1); n > 0; {
-			if l.down.Load() != nil || !s.TryPin() {
-				break
-			}
 			var err error
-			gate.enterRead()
-			n, err = s.VerifyNext()
-			gate.leaveRead()
-			s.Unpin()
+			n, err = l.verifyNext(s)
 			if err != nil {
 				errs = errors.Join(errs, err)
 				break
@@ -107,6 +102,18 @@ func (l *Log) Scrub(offset int64, pace func(base, bytes int64) bool) (errs error
 
 	l.scrubRuns(func(n int64) bool { return pace(segs[len(segs)-1].ID().Base, n) })
 	return errs
+}
+
+// verifyNext verifies the next piece of a segment, and returns its bytes. A segment that a truncation has removed has
+// none: its leader epochs are no longer the log's, and would pass for damage.
+func (l *Log) verifyNext(s *segment.Segment) (int64, error) {
+	defer l.rep.enterRead().leaveRead()
+	if l.down.Load() != nil || !slices.Contains(l.view.Load().segs, s) || !s.TryPin() {
+		return 0, nil
+	}
+	defer s.Unpin()
+
+	return s.VerifyNext()
 }
 
 // Unverified tells about how many bytes were not verified yet since the start, and how many were found damaged.
