@@ -48,8 +48,9 @@ func TestAnOffsetBeyondTheEndIsNoAllClear(t *testing.T) {
 
 func TestAGroupThatIsLongGoneKeepsItsOffsetAndAlarmsNobody(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		r := startBehind(t).restarted(t, func(c *Config) { c.Groups.RetainMs, c.Groups.RetainCheckMs = 120_000, 10_000 })
+		r := startBehind(t)
 		r.add(time.Hour, time.Hour, time.Hour, time.Hour)
+		r = r.restarted(t, func(c *Config) { c.Groups.RetainMs, c.Groups.RetainCheckMs = 120_000, 10_000 })
 		r.commit("g", 1)
 		r.trim(3)
 		wantAge(r.node, ageMetric, "g", time.Hour)

@@ -38,7 +38,7 @@ const (
 func TestAlertDrill(t *testing.T) {
 	runInBubble(t, "restart", func(t *testing.T) {
 		r := startBehind(t)
-		frontWant(t, "create", r.c.EnsureTopic(r.ctx, "history", 1, nil), nil) // so that its timestamps count
+		writeHistory(t, r.c)
 		r = r.restarted(t)
 		r.coordinate()
 		runAlertDrill(t, r.node, func() *node { return r.restarted(t).node })
@@ -50,12 +50,37 @@ func TestAlertDrill(t *testing.T) {
 		}
 
 		c, id := startTrio(t, frontConfig), groupIn(0, "g")
+		writeHistory(t, c.node(1).Front().As(front.Owner))
+		for node := int32(1); node <= 3; node++ {
+			c.stop(node)
+			c.start(node)
+			c.awaitISR("history", 3)
+		}
+
 		n := c.coordinator(id)
 		runAlertDrill(t, n, func() *node {
 			c.crash(n.nodeID)
 			return c.coordinator(id)
 		})
 	})
+}
+
+// drillRetention is a month, as in the guide to production.
+var drillRetention = map[string]string{"retention.ms": "2592000000"}
+
+const historyRecords = 40
+
+// writeHistory fills a topic with a record for every twelve hours. They look that old once the nodes have restarted.
+func writeHistory(t *testing.T, c front.Caller) {
+	frontWant(t, "create", c.EnsureTopic(t.Context(), "history", 1, drillRetention), nil)
+	for i := range time.Duration(historyRecords) {
+		appendAged(t, c, "history", (historyRecords-i)*12*time.Hour)
+	}
+}
+
+func appendAged(t *testing.T, c front.Caller, topic string, age time.Duration) {
+	record := front.Record{Key: []byte("k"), Value: []byte("v"), Time: time.Now().Add(-age)}
+	frontWant(t, "append", frontAppend(t.Context(), c, topic, []front.Record{record}), nil)
 }
 
 // alertDrill is half an hour in the life of some topics and groups, which all have one coordinator.
@@ -70,7 +95,8 @@ type alertDrill struct {
 }
 
 func runAlertDrill(t *testing.T, n *node, upset func() *node) {
-	d := &alertDrill{t: t, n: n, conn: n.dial(), ends: map[string]int64{}, series: map[string][]string{}}
+	d := &alertDrill{t: t, n: n, conn: n.dial(), series: map[string][]string{}}
+	d.ends = map[string]int64{"history": historyRecords}
 	d.createTopics()
 	d.produce()
 	groups := append(d.newGroups(healthyPrograms, false), d.newGroups(stuckGroups, true)...)
@@ -100,10 +126,8 @@ func runAlertDrill(t *testing.T, n *node, upset func() *node) {
 func (d *alertDrill) client() front.Caller { return d.n.Front().As(front.Owner) }
 
 func (d *alertDrill) createTopics() {
-	month := map[string]string{"retention.ms": "2592000000"} // as in the guide to production
 	for name, settings := range map[string]map[string]string{
-		"pay":      month,
-		"history":  month,
+		"pay":      drillRetention,
 		"backfill": {"retention.ms": "604800000"},
 		"brief":    {"retention.ms": "60000", "segment.ms": "1000"},
 		"table":    {"cleanup.policy": "compact", "delete.retention.ms": "3000"},
@@ -111,10 +135,6 @@ func (d *alertDrill) createTopics() {
 		"changelog__counts": {"cleanup.policy": "compact"},
 	} {
 		frontWant(d.t, "create", d.client().EnsureTopic(d.t.Context(), name, 1, settings), nil)
-	}
-
-	for age := 20 * 24 * time.Hour; age > 0; age -= 12 * time.Hour {
-		d.append("history", age)
 	}
 }
 
@@ -127,8 +147,7 @@ func (d *alertDrill) produce() {
 }
 
 func (d *alertDrill) append(topic string, age time.Duration) {
-	record := front.Record{Key: []byte("k"), Value: []byte("v"), Time: time.Now().Add(-age)}
-	frontWant(d.t, "append", frontAppend(d.t.Context(), d.client(), topic, []front.Record{record}), nil)
+	appendAged(d.t, d.client(), topic, age)
 	d.ends[topic]++
 }
 

@@ -21,11 +21,11 @@ import (
 func startPay(t *testing.T) behindNode {
 	r := startBehind(t)
 	r.topic("pay", 3, nil)
-	r = r.restarted(t, func(c *Config) { c.Groups.RetainCheckMs = 10 })
-	r.coordinate()
-
 	r.pay(0, 3, time.Hour)
 	r.pay(1, 3, time.Hour)
+
+	r = r.restarted(t, func(c *Config) { c.Groups.RetainCheckMs = 10 })
+	r.coordinate()
 	return r
 }
 
@@ -395,8 +395,7 @@ func TestAHoldAddsEarlierRecordsAndHidesNoLoss(t *testing.T) {
 	wantGauge(r.node, lostMetric, "late", 3, 3)
 }
 
-// restarted returns a node that has not seen its topics being created. It dates their records by their timestamps,
-// up to the first measurement of a reader.
+// restarted returns a node that has not seen the present records arrive, and so dates them by their timestamps.
 func (r behindNode) restarted(t *testing.T, change ...func(*Config)) behindNode {
 	r.stop()
 	return startBehind(t, append(change, func(c *Config) { c.Store.FS = r.cfg.Store.FS })...)

@@ -20,8 +20,9 @@ func TestTenThousandGroupsStandStill(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const groups, shown = 10_000, 500
 
-		r := startBehind(t).restarted(t)
+		r := startBehind(t)
 		r.add(2*time.Hour, time.Hour)
+		r = r.restarted(t)
 		for i := range groups - 1 {
 			r.commit(fmt.Sprint("g", i), 1)
 		}

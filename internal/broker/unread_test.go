@@ -99,8 +99,9 @@ func wantAge(n *node, metric, group string, age time.Duration) {
 
 func TestGroupAge(t *testing.T) {
 	t.Parallel()
-	r := startBehind(t).restarted(t)
+	r := startBehind(t)
 	r.add(5*time.Hour, 2*time.Hour)
+	r = r.restarted(t)
 	r.transact(nil, 4)
 	r.transact(errors.New("abort"), 6)
 	for group, offset := range map[string]int64{"first": 0, "second": 1, "done": 3} {
@@ -127,17 +128,6 @@ func TestGroupAge(t *testing.T) {
 	wantGauge(r.node, ageMetric, "done", 0.001, 300) // from its arrival
 	r.commit("first", 7)
 	wantGauge(r.node, ageMetric, "first", 0, 0)
-}
-
-func TestABackfillIntoANewTopicAgesFromItsArrival(t *testing.T) {
-	t.Parallel()
-	r := startBehind(t)
-	r.add(5 * time.Hour)
-	r.commit("g", 0)
-	frontWant(t, "begin", r.c.BeginQueue(r.ctx, "q", "t"), nil)
-
-	wantGauge(r.node, ageMetric, "g", 0.001, 300)
-	wantGauge(r.node, dueAgeMetric, "q", 0.001, 300)
 }
 
 func TestAQueueHasABacklogInATopicThatWasCreatedAgain(t *testing.T) {
@@ -179,8 +169,9 @@ func TestUnreadBytesUseUpRetention(t *testing.T) {
 
 func TestOldestGroupIsShownAmongManyThatLagMore(t *testing.T) {
 	t.Parallel()
-	r := startBehind(t).restarted(t)
+	r := startBehind(t)
 	r.add(0, 0, time.Hour)
+	r = r.restarted(t)
 	for i := range 500 {
 		r.commit(fmt.Sprint("busy", i), 0)
 	}

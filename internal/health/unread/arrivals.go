@@ -7,6 +7,7 @@ import (
 
 	"sekali/internal/base/retention"
 	"sekali/internal/clock"
+	"sekali/internal/storage/store"
 )
 
 // A timestamp is the producer's choice, and in a backfill it is days old on arrival. But a record cannot have arrived
@@ -33,7 +34,7 @@ func (old endSamples) with(latest endSample) endSamples {
 		return old
 	}
 
-	all := append(slices.Clip(old), latest)
+	all := slices.Concat(old, endSamples{latest})
 	kept := all[:0]
 	for i, s := range all[:len(old)] {
 		next := all[i+1]
@@ -43,6 +44,40 @@ func (old endSamples) with(latest endSample) endSamples {
 		}
 	}
 	return append(kept, latest)
+}
+
+// sampleAll remembers where every log ends, since any may get a reader, and any reader may move to this node.
+func (v *view) sampleAll() {
+	for _, t := range v.catalog.ByID {
+		for number := range int32(len(t.Partitions)) {
+			v.sampleEnd(t, number)
+		}
+	}
+}
+
+func (v *view) sampleEnd(t *store.Topic, number int32) {
+	if end, ok := v.currentEnd(t, number); ok {
+		latest := endSample{end: end, at: v.began}
+		v.w.logs.update(partitionKey{t.ID, number}, func(m *logHistory) { m.samples = m.samples.with(latest) })
+	}
+}
+
+// currentEnd reports false where it could find only an earlier end, by which later records would look too new.
+func (v *view) currentEnd(t *store.Topic, number int32) (end int64, ok bool) {
+	if !v.w.node.Load().IsCurrent() { // its replica may have dropped out of sync
+		return 0, false
+	}
+
+	if _, inSync := v.leaders.Replica(t, number); !inSync {
+		ends, ok := v.leaders.Ask(t, number)
+		return ends.Appended, ok && ends.Appended >= ends.High // an older release does not report it
+	}
+
+	l := t.Partitions[number]
+	if l == nil || l.Err() != nil {
+		return 0, false
+	}
+	return l.Offsets().End, true
 }
 
 // waited limits the age of a record's timestamp to the time since its arrival, if that was after the first sample.

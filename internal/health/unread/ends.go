@@ -95,8 +95,9 @@ func (m *logHistories) follow(n *Node, clk clock.Clock) *store.Catalog {
 
 		for number := known; number < len(t.Partitions); number++ {
 			key := partitionKey{id, int32(number)}
-			if _, measured := m.of[key]; !measured {
-				m.of[key] = logHistory{samples: endSamples{{at: oldAt}}}
+			if h := m.of[key]; len(h.samples) == 0 {
+				h.samples = endSamples{{at: oldAt}}
+				m.of[key] = h
 			}
 		}
 	}
@@ -227,22 +228,19 @@ func (v *view) lookUp(tp group.TP) *partition {
 	p := &partition{topic: t, number: tp.Partition}
 	last := v.w.logs.get(p.key())
 	p.samples = last.samples
+	v.sampleEnd(t, p.number)
 
 	_, inSync := v.leaders.Replica(t, p.number)
 	if !inSync {
 		if ends, ok := v.leaders.Ask(t, p.number); ok {
 			v.w.logs.update(p.key(), func(m *logHistory) { m.ends, m.reported = ends, true })
 			p.Ends = ends
-			v.sampleEnd(p)
 			return p
 		}
 	}
 
 	if l := t.Partitions[p.number]; l != nil && l.Err() == nil {
 		p.Ends, p.behind = v.w.LocalEnds(t, p.number, l), !inSync
-		if inSync {
-			v.sampleEnd(p)
-		}
 		return p
 	}
 
@@ -251,16 +249,6 @@ func (v *view) lookUp(tp group.TP) *partition {
 		return p
 	}
 	return nil
-}
-
-// sampleEnd remembers where a log ends. The ends must be current, or later records would look newer than they are.
-func (v *view) sampleEnd(p *partition) {
-	if p.Appended < p.High { // its leader runs a release that does not report it
-		return
-	}
-
-	latest := endSample{end: p.Appended, at: v.began}
-	v.w.logs.update(p.key(), func(m *logHistory) { m.samples = m.samples.with(latest) })
 }
 
 // leaderStart returns the log start on the leader, which alone proves a loss: a follower may lack records that its

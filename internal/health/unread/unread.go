@@ -124,6 +124,8 @@ func (w *Watcher) Run(stop <-chan struct{}) {
 	timer := w.clk.AfterFunc(pollEvery, func() { due <- struct{}{} })
 	defer timer.Stop()
 
+	w.newView().sampleAll()
+
 	// After each wake-up it rests for a second, since commits would set the pace otherwise.
 	wake, rested := w.wake, make(chan struct{}, 1)
 	for ctx.Err() == nil {
@@ -195,6 +197,9 @@ func (w *Watcher) poll(ctx context.Context) {
 	measured := w.measureQueues(w.newView(), listed)
 	measured.date(ctx, 0)
 	w.diagnoseAll(ctx, groups, all, measured.Parts)
+	if ctx.Err() == nil {
+		v.sampleAll()
+	}
 
 	ids := make(map[string]bool, len(groups))
 	for i := range groups {
