@@ -325,3 +325,20 @@ func TestAWorkerThatOnlyRenewsIsAMemberAfterARestart(t *testing.T) {
 		}
 	})
 }
+
+func TestARejectedRenewalMakesNoMember(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.add(0)
+		got := must(r.c.Take(r.ctx, "q", "t", front.TakeOptions{Wait: time.Second}))
+		frontWant(t, "accept", r.c.Acknowledge(r.ctx, front.Accept, got.Receipts...), nil)
+
+		r.restart(t)
+		if err := r.c.Acknowledge(r.ctx, front.Renew, got.Receipts...); err == nil {
+			t.Error("a finished job was renewed")
+		}
+		if members := must(r.c.QueueMembers(r.ctx, "q")).Members; len(members) != 0 {
+			t.Errorf("the members are %+v", members)
+		}
+	})
+}

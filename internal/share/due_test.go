@@ -214,6 +214,9 @@ func TestAKeptRecordIsDueSinceTheEndOfItsRest(t *testing.T) {
 		m.acknowledge(m.fetch(1)[0], Release, Remark{})
 		m.settle()
 		m.wantDue("while it rests", 0, -1)
+		if counted := m.p.DueWork(m.set.Wall, false).Records; counted != 0 {
+			t.Errorf("while it rests, %d records are due", counted)
+		}
 
 		m.set.Wall += 3_600_000
 		if load {
