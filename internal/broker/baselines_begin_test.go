@@ -12,17 +12,17 @@ import (
 	"sekali/internal/testkit/rawclient"
 )
 
-// asksFor returns what a consumer is told of one end of t-0.
-func asksFor(n *node, which int64) int64 {
+// asksFor returns what a consumer is told of one end of a partition of t.
+func asksFor(n *node, partition int32, which int64) int64 {
 	return call[*kmsg.ListOffsetsResponse](n.t, n.dial(), &kmsg.ListOffsetsRequest{Version: 4, ReplicaID: -1,
 		Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-			{CurrentLeaderEpoch: -1, Timestamp: which}}}}}).Topics[0].Partitions[0].Offset
+			{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: which}}}}}).Topics[0].Partitions[0].Offset
 }
 
-func fetchesFrom(n *node, offset int64) {
+func fetchesFrom(n *node, partition int32, offset int64) {
 	call[*kmsg.FetchResponse](n.t, n.dial(), &kmsg.FetchRequest{Version: 11, ReplicaID: -1, SessionEpoch: -1,
 		Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{
-			{CurrentLeaderEpoch: -1, FetchOffset: offset}}}}})
+			{Partition: partition, CurrentLeaderEpoch: -1, FetchOffset: offset}}}}})
 }
 
 // joinsBehindOlderRecords gives the group g a member, once t-0 has two records.
@@ -40,12 +40,13 @@ func TestAConsumerAtLatestGetsWhatArrivesWhileItJoins(t *testing.T) {
 		r.add(0, 0, 0)
 
 		wantBegins(r.node, "g", "t", -1)
-		if first, second := asksFor(r.node, front.Latest), asksFor(r.node, front.Latest); first != 2 || second != 2 {
+		first, second := asksFor(r.node, 0, front.Latest), asksFor(r.node, 0, front.Latest)
+		if first != 2 || second != 2 {
 			t.Fatalf("it is told the end %d and then %d, want 2 both times", first, second)
 		}
 
-		fetchesFrom(r.node, 2)
-		if end := asksFor(r.node, front.Latest); end != 5 {
+		fetchesFrom(r.node, 0, 2)
+		if end := asksFor(r.node, 0, front.Latest); end != 5 {
 			t.Fatalf("once it has begun, it is told the end %d, want 5", end)
 		}
 
@@ -57,15 +58,45 @@ func TestAConsumerAtLatestGetsWhatArrivesWhileItJoins(t *testing.T) {
 	})
 }
 
+// The first consumer does not reach one partition's leader before it is stopped.
+func TestAGroupAtLatestThatBeginsLateInAPartitionGetsWhatHasArrived(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.growTopic("t", 2)
+		addToBoth := func() {
+			records := []front.Record{{Partition: new(int32(0))}, {Partition: new(int32(1))}}
+			frontWant(t, "append", frontAppend(r.ctx, r.c, "t", records), nil)
+		}
+
+		addToBoth()
+		r.subscribe("g", 0, "t")
+		wantBegins(r.node, "g", "t", -1, -1)
+		fetchesFrom(r.node, 0, asksFor(r.node, 0, front.Latest))
+		time.Sleep(2 * time.Second)
+		r.subscribe("g", -1)
+
+		addToBoth()
+		time.Sleep(10 * time.Minute)
+		r.subscribeAs("another", "g", 0, "t")
+		wantBegins(r.node, "g", "t", 1, -1)
+		if end := asksFor(r.node, 1, front.Latest); end != 1 {
+			t.Errorf("it is told the end %d, want 1", end)
+		}
+		if end := asksFor(r.node, 0, front.Latest); end != 2 {
+			t.Errorf("where it has a place and seeks to the end, it is told %d, want 2", end)
+		}
+	})
+}
+
 func TestAConsumerAtEarliestThatAsksForItsLagStillOwesTheOlderRecords(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := joinsBehindOlderRecords(t)
 		wantBegins(r.node, "g", "t", -1)
-		fetchesFrom(r.node, asksFor(r.node, front.Earliest))
+		fetchesFrom(r.node, 0, asksFor(r.node, 0, front.Earliest))
 
 		// It has fetched everything, and committed nothing.
 		wantBegins(r.node, "g", "t", -1)
-		fetchesFrom(r.node, asksFor(r.node, front.Latest))
+		fetchesFrom(r.node, 0, asksFor(r.node, 0, front.Latest))
 
 		r.add(0)
 		time.Sleep(2 * time.Second)
@@ -77,7 +108,7 @@ func TestAConsumerAtLatestThatAsksForItsLagKeepsItsPlace(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := joinsBehindOlderRecords(t)
 		wantBegins(r.node, "g", "t", -1)
-		fetchesFrom(r.node, asksFor(r.node, front.Latest))
+		fetchesFrom(r.node, 0, asksFor(r.node, 0, front.Latest))
 		time.Sleep(2 * time.Second)
 
 		wantBegins(r.node, "g", "t", 2)

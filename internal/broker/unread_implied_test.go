@@ -56,7 +56,12 @@ func (r behindNode) commitAndLeave(group string) {
 // subscribe sends a heartbeat of the group's only member. With the epoch 0 it joins, and with -1 it leaves.
 func (r behindNode) subscribe(group string, epoch int32, topics ...string) {
 	r.t.Helper()
-	req := consumerJoin(group, "m", topics...)
+	r.subscribeAs("m", group, epoch, topics...)
+}
+
+func (r behindNode) subscribeAs(member, group string, epoch int32, topics ...string) {
+	r.t.Helper()
+	req := consumerJoin(group, member, topics...)
 	req.MemberEpoch = epoch
 	eventually(r.t, "the heartbeat", func() bool {
 		return call[*kmsg.ConsumerGroupHeartbeatResponse](r.t, r.dial(), req).ErrorCode == 0

@@ -34,6 +34,13 @@ type tailAsk struct {
 	begins   bool  // a member is about to begin there, and is to be watched
 }
 
+// owesNewer reports whether a member that asks for the end is to get the records since the baseline. That holds just
+// after the subscription, and wherever a group that skips in other partitions has yet to begin.
+func (a tailAsk) owesNewer(wallMs int64) bool {
+	recent := wallMs-a.baseline.TimeMs < tailwatch.Lasts.Milliseconds()
+	return recent || !a.skipped && len(a.baseline.Skipped) > 0
+}
+
 // watchTails has the leaders watch a member that is about to begin. It returns where the member is to begin, as far as
 // that differs from the baseline: behind the older records if an earlier member has skipped those, or else at -1.
 func (s *Handlers) watchTails(r *api.Request, id string, asks tailAsks) map[store.TP]int64 {
@@ -73,10 +80,9 @@ func (s *Handlers) askTails(ctx context.Context, id string, asks tailAsks, of *t
 	// The id may be long. A group that is created again has another baseline, and so another subject.
 	idSum := sha256.Sum256([]byte(id))
 	told := s.askLeaders(ctx, topics, func(tp store.TP, p *kmsg.ListOffsetsRequestTopicPartition) {
-		takenMs := asks[tp].baseline.TimeMs
-		ask := tailwatch.Ask{Subject: fmt.Sprintf("%x/%d", idSum[:16], takenMs), Older: asks[tp].older}
+		ask := tailwatch.Ask{Subject: fmt.Sprintf("%x/%d", idSum[:16], asks[tp].baseline.TimeMs), Older: asks[tp].older}
 		if asks[tp].begins {
-			ask.Client, ask.Recent = of, s.clk.Wall()-takenMs < tailwatch.Lasts.Milliseconds()
+			ask.Client, ask.Owed = of, asks[tp].owesNewer(s.clk.Wall())
 		}
 
 		ask.Attach(&p.UnknownTags)

@@ -47,7 +47,7 @@ type Ask struct {
 	Subject string  // stands for the group and its baseline
 	Client  *Client // the one to watch from now on; nil only asks for the result
 	Older   int64   // the records below this offset are older than the group
-	Recent  bool    // the group has only just subscribed
+	Owed    bool    // the client is to get the records from Older on, even if it asks for the end
 }
 
 type subjectKey struct {
@@ -127,7 +127,7 @@ func (t *Table) Ask(tp store.TP, ask Ask, end int64) int64 {
 	}
 
 	w := &watch{of: clientKey{*ask.Client, tp}, older: ask.Older, until: now + Lasts, result: Pending}
-	w.owed = ask.Recent || end <= ask.Older
+	w.owed = ask.Owed || end <= ask.Older
 	t.bySubject[key], t.byClient[w.of] = w, append(t.byClient[w.of], w)
 	t.until.Store(int64(w.until))
 	return Pending

@@ -64,7 +64,7 @@ func TestAConsumerIsToldWhereTheLogEndedWhenItSubscribedUntilItBegins(t *testing
 		"it has asked for the start":        {recent: true, earliest: true, endAtAsk: 9, want: 9},
 	} {
 		table, tp, client := New(clock.Real()), store.TP{Topic: "t"}, Client{ID: "c"}
-		table.Ask(tp, Ask{Subject: "g", Client: &client, Older: 7, Recent: c.recent}, c.endAtAsk)
+		table.Ask(tp, Ask{Subject: "g", Client: &client, Older: 7, Owed: c.recent}, c.endAtAsk)
 		if c.earliest {
 			table.ToldStart(client, "a", tp)
 		}
