@@ -49,7 +49,9 @@ func TestTimePassesWhileOthersWaitForAnAnnouncement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r *rig
 		waited := make(chan time.Duration, 2)
+		announced := false
 		meanwhile := func() {
+			announced = true
 			began := time.Now()
 			for range cap(waited) {
 				go func() {
@@ -66,7 +68,17 @@ func TestTimePassesWhileOthersWaitForAnAnnouncement(t *testing.T) {
 		})
 		r.putPlain(20)
 		r.clk.Advance(time.Hour)
-		r.ticks(4)
+
+		// A commit round must not run beside Close, so none follows the tick that announces.
+		for range 4 {
+			r.log.Tick(r.clk.Wall())
+			if announced {
+				break
+			}
+
+			r.sync()
+			r.clk.Advance(time.Second)
+		}
 
 		for range cap(waited) {
 			if got := <-waited; got != time.Second {
