@@ -88,6 +88,86 @@ func TestAGroupAtLatestThatBeginsLateInAPartitionGetsWhatHasArrived(t *testing.T
 	})
 }
 
+func TestAGroupAtLatestThatHasBegunNowhereGetsWhatHasArrived(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.add(0, 0)
+		r.subscribe("g", 0, "t")
+		wantBegins(r.node, "g", "t", -1)
+		r.subscribe("g", -1)
+
+		r.add(0)
+		time.Sleep(10 * time.Minute)
+		r.subscribeAs("another", "g", 0, "t")
+		wantBegins(r.node, "g", "t", -1)
+		if end := asksFor(r.node, 0, front.Latest); end != 2 {
+			t.Errorf("it is told the end %d, want 2", end)
+		}
+	})
+}
+
+func TestAMemberThatReachesTheLeaderLateGetsWhatHasArrived(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.add(0, 0)
+		r.subscribe("g", 0, "t")
+		wantBegins(r.node, "g", "t", -1)
+
+		r.add(0)
+		for range 12 {
+			time.Sleep(20 * time.Second)
+			r.subscribe("g", 0, "t") // it stays a member
+		}
+		fetchesFrom(r.node, 0, asksFor(r.node, 0, front.Latest))
+
+		time.Sleep(time.Minute)
+		wantBegins(r.node, "g", "t", 2)
+	})
+}
+
+// It pauses before its first fetch, or is fenced, and asks again after its watch has ended.
+func TestAMemberThatBeginsAgainUnderItsIDGetsWhatHasArrived(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := startWatched(t)
+		r.add(0, 0)
+		r.subscribe("g", 0, "t")
+		wantBegins(r.node, "g", "t", -1)
+		asksFor(r.node, 0, front.Latest)
+
+		r.add(0)
+		time.Sleep(4 * time.Minute)
+		r.subscribe("g", 0, "t")
+		wantBegins(r.node, "g", "t", -1)
+		if end := asksFor(r.node, 0, front.Latest); end != 2 {
+			t.Errorf("it is told the end %d, want 2", end)
+		}
+	})
+}
+
+// A program that keeps its offsets in a database never commits. sarama rejects such an offset if it is above the end.
+func TestAGroupThatHasBegunElsewhereIsToldTheTrueEnd(t *testing.T) {
+	for name, offset := range map[string]int64{"in the older records": 0, "behind them": 2} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				r := startWatched(t)
+				r.add(0, 0)
+				r.subscribe("g", 0, "t")
+				wantBegins(r.node, "g", "t", -1)
+				fetchesFrom(r.node, 0, offset)
+				r.subscribe("g", -1)
+
+				r.add(0)
+				time.Sleep(10 * time.Minute)
+				r.subscribeAs("another", "g", 0, "t")
+				wantBegins(r.node, "g", "t", -1)
+				if end := asksFor(r.node, 0, front.Latest); end != 3 {
+					t.Errorf("it is told the end %d, want 3", end)
+				}
+			})
+		})
+	}
+}
+
 func TestAConsumerAtEarliestThatAsksForItsLagStillOwesTheOlderRecords(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := joinsBehindOlderRecords(t)

@@ -191,7 +191,10 @@ func TestAGroupThatBeganAtTheEndGoesOnBehindTheOlderRecords(t *testing.T) {
 	r := startPay(t)
 	r.startsInPay("earliest", kgo.NewOffset().AtStart())
 	r.startsInPay("latest", kgo.NewOffset().AtEnd())
-	eventually(t, "the leader's report", func() bool { return len(r.baselineInPay("latest").Skipped) == 2 })
+	eventually(t, "the leader's report", func() bool {
+		b := r.baselineInPay("latest")
+		return b.Start(0) == group.AtEnd && b.Start(1) == group.AtEnd
+	})
 	older := r.baselineInPay("latest").Ends
 
 	r.pay(0, 5, 0)

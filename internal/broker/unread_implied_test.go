@@ -359,8 +359,10 @@ func TestAHeldSubscriberWithoutOffsetsKeepsItsAge(t *testing.T) {
 	}
 	r.subscribe("dead", -1, "pay")
 
-	r.add(0) // in an empty partition, the group would keep its place
+	r.add(0) // the group keeps no place only if it begins in older records
 	r.subscribe("throwaway", 0, "t")
+	wantBegins(r.node, "throwaway", "t", -1)
+	fetchesFrom(r.node, 0, 0)
 	r.subscribe("throwaway", -1, "t")
 	eventually(t, "the end of the group without the hold", func() bool {
 		return len(call[*kmsg.ListGroupsResponse](t, r.dial(), &kmsg.ListGroupsRequest{}).Groups) == 2

@@ -17,7 +17,7 @@ func TestExportCommitsWhereAGroupBegins(t *testing.T) {
 	start := topic.Partitions[0].Offsets().Start
 	for id, b := range map[string]group.Baseline{
 		"early":     {Ends: []int64{0}},
-		"at-end":    {Ends: []int64{start + 1}, Skipped: []int32{0}},
+		"at-end":    {Ends: []int64{start + 1}, Starts: []group.Start{group.AtEnd}},
 		"undecided": {Ends: []int64{start + 1}},
 		"committed": {Ends: []int64{0}},
 	} {

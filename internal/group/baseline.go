@@ -27,9 +27,18 @@ type Baseline struct {
 	TopicID [16]byte // zero if the topic did not exist
 	Ends    []int64  // by partition; 0 if it had no record
 	TimeMs  int64    // the wall time at which it was taken
-
-	Skipped []int32 // the partitions in which a consumer began at the end of the log, in rising order
+	Starts  []Start  // by partition; those beyond its length are NotBegun
 }
+
+// Start says how a consumer without an offset has been seen to begin in a partition.
+type Start uint8
+
+// The values of Start are stored.
+const (
+	NotBegun  Start = iota
+	AtEnd           // it has skipped the records that are older than the group
+	Elsewhere       // it wants those records, or has a position of its own
+)
 
 // Begin returns where a group without an offset begins in a partition whose log starts at start. It returns -1 if the
 // consumer must decide.
@@ -39,15 +48,18 @@ func (b *Baseline) Begin(topicID [16]byte, partition int32, start int64) int64 {
 		return start
 	}
 
-	if end != UnknownEnd && b.skips(partition) {
+	if end != UnknownEnd && b.Start(partition) == AtEnd {
 		return end
 	}
 	return -1
 }
 
-func (b *Baseline) skips(partition int32) bool {
-	_, skipped := slices.BinarySearch(b.Skipped, partition)
-	return skipped
+// Start returns how the group has begun in a partition.
+func (b *Baseline) Start(partition int32) Start {
+	if int(partition) >= len(b.Starts) {
+		return NotBegun
+	}
+	return b.Starts[partition]
 }
 
 // End returns the offset from which all records of a partition are newer than the baseline.
@@ -94,9 +106,9 @@ func (m *Manager) KeepBaselines(measure MeasureEnds) {
 type BaselineReport struct {
 	ByTopic map[string]*Baseline
 
-	// Begins has the partitions in which the one who asks is about to begin. A member that asks again, or about the
-	// partition of another, may only want to know its lag.
-	Begins map[TP]bool
+	// Begins has the partitions in which the one who asks is about to begin, each with its id as a member. A member
+	// that asks again, or about the partition of another, may only want to know its lag.
+	Begins map[TP]string
 }
 
 // Baselines reports the baselines of a group once those in some partitions are measured and durable. clientID and host
@@ -124,85 +136,6 @@ func (m *Manager) Baselines(id, clientID, host string, tps []TP, done func(Basel
 			respond(BaselineReport{maps.Clone(g.baselines.byTopic), g.noteBeginnings(clientID, host, tps)}, nil)
 		})
 	})
-}
-
-// noteBeginnings returns the partitions of a client about which it asks for the first time as their owner.
-func (g *group) noteBeginnings(clientID, host string, tps []TP) map[TP]bool {
-	b, begins, owner := &g.baselines, map[TP]bool{}, ""
-	for _, tp := range tps {
-		owner = g.ownerOf(tp, owner)
-		if b.byTopic[tp.Topic] == nil || b.begunBy[tp.Topic][tp.Partition] == owner || !g.isClient(owner, clientID, host) {
-			continue
-		}
-
-		if b.begunBy == nil {
-			b.begunBy = map[string]map[int32]string{}
-		}
-		if b.begunBy[tp.Topic] == nil {
-			b.begunBy[tp.Topic] = map[int32]string{}
-		}
-		b.begunBy[tp.Topic][tp.Partition], begins[tp] = owner, true
-	}
-	return begins
-}
-
-// isClient reports whether the member with an id has a client id and a host.
-func (g *group) isClient(id, clientID, host string) bool {
-	if g.consumer != nil {
-		m := g.consumer.state.members[id]
-		return m != nil && m.clientID == clientID && m.host == host
-	}
-
-	m := g.classic.byID[id]
-	return m != nil && m.clientID == clientID && m.host == host
-}
-
-// Tail says that a consumer began at the end of a partition, and that its group goes on from Offset. With the
-// Offset -1 it takes that back.
-type Tail struct {
-	Topic     string
-	Partition int32
-	Offset    int64
-	Of        *Baseline // which the group had then
-}
-
-// SetTails changes Baseline.Skipped where the group has not committed meanwhile. done runs once that is durable.
-func (m *Manager) SetTails(id string, tails []Tail, done func(*kerr.Error)) {
-	m.on(id, done, func(s *shard) {
-		g := s.groups[id]
-		if g == nil {
-			done(kerr.GroupIDNotFound)
-			return
-		}
-
-		changed := map[string]*Baseline{}
-		for _, tail := range tails {
-			b := g.baselines.byTopic[tail.Topic]
-			_, committed := g.offsets.live[tpKey{tail.Topic, tail.Partition}]
-			if committed || b == nil || b.TimeMs != tail.Of.TimeMs || int(tail.Partition) >= len(b.Ends) {
-				continue
-			}
-
-			if changed[tail.Topic] == nil {
-				changed[tail.Topic] = &Baseline{b.TopicID, slices.Clone(b.Ends), b.TimeMs, slices.Clone(b.Skipped)}
-			}
-			changed[tail.Topic].setTail(tail.Partition, tail.Offset)
-		}
-		g.storeBaselines(changed)
-
-		respond := s.vouchCode(bounded, done)
-		g.baselines.whenIdle(func() { respond(nil) })
-	})
-}
-
-// setTail applies a Tail to a copy that nobody else has seen yet.
-func (b *Baseline) setTail(partition int32, offset int64) {
-	b.Skipped = slices.DeleteFunc(b.Skipped, func(p int32) bool { return p == partition })
-	if offset >= 0 {
-		b.Ends[partition] = min(b.Ends[partition], offset)
-		b.Skipped = append(b.Skipped, partition)
-		slices.Sort(b.Skipped)
-	}
 }
 
 func (b *baselines) whenIdle(fn func()) {
@@ -462,18 +395,21 @@ func (g *group) baselineTombstones() (recs []Record) {
 	return recs
 }
 
-// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition. That of a
-// missing topic does, unless the memory is short and it has waited for Config.RetainMs.
+// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition. For
+// Config.RetainMs it also waits for a first consumer, which may be at "latest". That of a missing topic waits longer,
+// unless the memory is short.
 func (g *group) baselineDecides(topic string) bool {
-	b := g.baselines.byTopic[topic]
+	b, retain := g.baselines.byTopic[topic], g.s.m.cfg.retainMs()
+	waits := retain < 0 || !g.s.outlived(b.TimeMs, retain)
+
 	id, partitions, exists := g.s.m.topics.Lookup(topic)
 	if !exists {
-		retain := g.s.m.cfg.retainMs()
-		return retain < 0 || !g.s.m.crowded(g.s.m.Kept()) || !g.s.outlived(b.TimeMs, retain)
+		return waits || !g.s.m.crowded(g.s.m.Kept())
 	}
 
 	for partition := range partitions {
-		if b.Begin(id, partition, 0) >= 0 {
+		owes := b.End(id, partition) != UnknownEnd && b.Start(partition) == NotBegun
+		if waits && owes || b.Begin(id, partition, 0) >= 0 {
 			return true
 		}
 	}

@@ -46,9 +46,9 @@ func (s *Handlers) begin(r *api.Request, id string, all []position) *kerr.Error 
 
 		baseline := report.ByTopic[p.topic.Name]
 		*p.offset = baseline.Begin(p.topic.ID, p.partition, start)
-		older, skipped, begins := baseline.End(p.topic.ID, p.partition), *p.offset >= 0, report.Begins[p.ofGroup()]
-		if older > start && (begins || !skipped) {
-			undecided[p.tp()] = tailAsk{p.topic, baseline, older, skipped, begins}
+		older, member := baseline.End(p.topic.ID, p.partition), report.Begins[p.ofGroup()]
+		if older > start && (member != "" || *p.offset < 0) {
+			undecided[p.tp()] = tailAsk{p.topic, baseline, older, baseline.Start(p.partition), member}
 		}
 	}
 

@@ -17,8 +17,11 @@ import (
 	"sekali/internal/storage/store"
 )
 
-// firstTailCheck is when a coordinator first asks where a member has begun. The pause then doubles.
-const firstTailCheck = time.Second
+// A coordinator asks where a member has begun after the shortest pause, which then doubles up to the longest.
+const (
+	shortestTailPause = time.Second
+	longestTailPause  = tailwatch.Lasts / 4
+)
 
 // latestOffset is the timestamp with which ListOffsets asks for the end of a log.
 const latestOffset = -1
@@ -29,16 +32,21 @@ type tailAsks map[store.TP]tailAsk
 type tailAsk struct {
 	topic    *store.Topic
 	baseline *group.Baseline
-	older    int64 // the records below it are older than the group
-	skipped  bool  // an earlier member has skipped them
-	begins   bool  // a member is about to begin there, and is to be watched
+	older    int64       // the records below it are older than the group
+	start    group.Start // of an earlier member
+	member   string      // which is about to begin there, and is to be watched; "" if none is
 }
 
-// owesNewer reports whether a member that asks for the end is to get the records since the baseline. That holds just
-// after the subscription, and wherever a group that skips in other partitions has yet to begin.
-func (a tailAsk) owesNewer(wallMs int64) bool {
-	recent := wallMs-a.baseline.TimeMs < tailwatch.Lasts.Milliseconds()
-	return recent || !a.skipped && len(a.baseline.Skipped) > 0
+func (a tailAsk) ofGroup(tp store.TP) group.TP {
+	return group.TP{Topic: tp.Topic, ID: a.topic.ID, Partition: tp.Partition}
+}
+
+func (asks tailAsks) members() map[group.TP]string {
+	members := map[group.TP]string{}
+	for tp, ask := range asks {
+		members[ask.ofGroup(tp)] = ask.member
+	}
+	return members
 }
 
 // watchTails has the leaders watch a member that is about to begin. It returns where the member is to begin, as far as
@@ -52,20 +60,34 @@ func (s *Handlers) watchTails(r *api.Request, id string, asks tailAsks) map[stor
 	began := s.askTails(r.Caller.Context(), id, asks, &client)
 
 	// A member that was sent behind the older records does not decide, so nothing follows from watching it.
-	maps.DeleteFunc(asks, func(_ store.TP, ask tailAsk) bool { return ask.skipped || !ask.begins })
+	maps.DeleteFunc(asks, func(_ store.TP, ask tailAsk) bool { return ask.start == group.AtEnd || ask.member == "" })
 	if len(asks) > 0 {
 		go s.followTails(id, asks)
 	}
 	return began
 }
 
-// followTails asks until the member has begun everywhere, or the watches have ended.
+// followTails asks until the member has begun everywhere. It goes on for a while after the member has left, since a
+// watch takes time to settle. Where it learns nothing, the member is watched again at its next OffsetFetch.
 func (s *Handlers) followTails(id string, asks tailAsks) {
-	for pause := firstTailCheck; len(asks) > 0 && pause < tailwatch.Lasts/2; pause *= 2 {
+	defer s.engine.Groups().ForgetBeginners(id, asks.members())
+
+	settled := s.clk.Mono() + tailwatch.Settles
+	for pause := shortestTailPause; len(asks) > 0; pause = min(2*pause, longestTailPause) {
 		if !clock.SleepUnless(s.clk, pause, s.stopped) {
 			return
 		}
+
+		late := s.clk.Mono() >= settled
 		s.askTails(context.Background(), id, asks, nil)
+		if !late {
+			continue
+		}
+
+		owned, _ := api.Await(func(done func(map[group.TP]bool, *kerr.Error)) {
+			s.engine.Groups().StillOwned(id, asks.members(), done)
+		})
+		maps.DeleteFunc(asks, func(tp store.TP, ask tailAsk) bool { return !owned[ask.ofGroup(tp)] })
 	}
 }
 
@@ -81,37 +103,41 @@ func (s *Handlers) askTails(ctx context.Context, id string, asks tailAsks, of *t
 	idSum := sha256.Sum256([]byte(id))
 	told := s.askLeaders(ctx, topics, func(tp store.TP, p *kmsg.ListOffsetsRequestTopicPartition) {
 		ask := tailwatch.Ask{Subject: fmt.Sprintf("%x/%d", idSum[:16], asks[tp].baseline.TimeMs), Older: asks[tp].older}
-		if asks[tp].begins {
-			ask.Client, ask.Owed = of, asks[tp].owesNewer(s.clk.Wall())
+		if asks[tp].member != "" {
+			ask.Client, ask.Owed = of, asks[tp].start == group.NotBegun
 		}
 
 		ask.Attach(&p.UnknownTags)
 		p.Timestamp = latestOffset
 	})
 
-	begins, tails := map[store.TP]int64{}, []group.Tail(nil)
+	begins, found := map[store.TP]int64{}, []group.Beginning(nil)
 	for tp, p := range told {
 		ask, result := asks[tp], tailwatch.ResultOf(&p.UnknownTags)
 		switch {
 		case result >= 0:
-			begins[tp] = min(result, ask.older)
-			delete(asks, tp)
-		case result != tailwatch.Pending:
-			delete(asks, tp)
-			continue
-		case ask.skipped && p.Offset <= ask.older:
+			begins[tp], ask.start = min(result, ask.older), group.AtEnd
+		case result == tailwatch.Elsewhere && ask.start == group.NotBegun:
+			ask.start = group.Elsewhere
+		case result == tailwatch.Pending && ask.start == group.AtEnd && p.Offset <= ask.older:
 			// No newer record is at stake, so the member decides anew. It may have been changed to "earliest".
-			begins[tp], ask.skipped = -1, false
-			asks[tp] = ask
-		default:
-			continue
+			begins[tp], ask.start = -1, group.NotBegun
 		}
-		tails = append(tails, group.Tail{Topic: tp.Topic, Partition: tp.Partition, Offset: begins[tp], Of: ask.baseline})
+
+		if result >= 0 || ask.start != asks[tp].start {
+			found = append(found, group.Beginning{
+				Topic: tp.Topic, Partition: tp.Partition, Start: ask.start, Offset: begins[tp], Of: ask.baseline})
+		}
+
+		asks[tp] = ask
+		if result != tailwatch.Pending {
+			delete(asks, tp)
+		}
 	}
 
-	if len(tails) > 0 { // a failure leaves the baseline as it was
+	if len(found) > 0 { // a failure leaves the baseline as it was
 		_, _ = api.Await(func(done func(struct{}, *kerr.Error)) {
-			s.engine.Groups().SetTails(id, tails, func(code *kerr.Error) { done(struct{}{}, code) })
+			s.engine.Groups().SetStarts(id, found, func(code *kerr.Error) { done(struct{}{}, code) })
 		})
 	}
 	return begins

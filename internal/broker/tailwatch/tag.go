@@ -29,12 +29,12 @@ func AttachResult(tags *kmsg.Tags, result int64) {
 	tags.Set(tag, binary.BigEndian.AppendUint64(nil, uint64(result)))
 }
 
-// ResultOf reads the result in a partition of a response. It is NotAtTail if there is none.
+// ResultOf reads the result in a partition of a response. It is Unwatched if there is none.
 func ResultOf(tags *kmsg.Tags) int64 {
 	if b := find(tags); len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b))
 	}
-	return NotAtTail
+	return Unwatched
 }
 
 func find(tags *kmsg.Tags) (value []byte) {

@@ -10,8 +10,9 @@
 // move: the client asks for the end, and then fetches at exactly that offset. It gives up at any sign that such a
 // client wants the older records.
 //
-// Records may also arrive while the consumer joins its group, which takes seconds. So until it has begun, it is told
-// that the log ends where it did at the subscription. One answer is not enough: kafkajs asks once for each node.
+// Records may also arrive before the group's first consumer begins, which is seconds after the subscription, or much
+// later if it fails. So until it has begun, it is told that the log ends where it did at the subscription. One answer
+// is not enough: kafkajs asks once for each node.
 package tailwatch
 
 import (
@@ -26,8 +27,13 @@ import (
 )
 
 const (
-	// Lasts is how long a watch and its result are kept.
+	// Lasts is how long a watch and its result are kept. While the client has not asked for an offset, each question
+	// of the coordinator renews that time.
 	Lasts = time.Minute
+
+	// Settles is how long a client may fetch without a move to the end, before it counts as having begun elsewhere.
+	// Until then the fetches may be those of another program.
+	Settles = Lasts / 2
 
 	// watchesMax bounds the watches of a node.
 	watchesMax = 1 << 16
@@ -36,7 +42,8 @@ const (
 // The results of a watch, besides the offset at which the client began.
 const (
 	Pending   = -1 // the client has not begun yet
-	NotAtTail = -2 // it wants older records, or nothing is known of it
+	Unwatched = -2 // nothing is known of it
+	Elsewhere = -3 // it wants older records, or has a position of its own
 )
 
 // Client names the program that sends a request.
@@ -64,9 +71,11 @@ type clientKey struct {
 type watch struct {
 	of     clientKey
 	older  int64
-	until  time.Duration // monotonic
+	since  time.Duration // monotonic
+	until  time.Duration
 	result int64
-	owed   bool // the client has not asked for the start, and the log ended at older a moment ago
+	owed   bool // the client is told older as the end
+	reads  bool // it has fetched
 
 	end       int64  // as the client was last told
 	endConn   string // "" before that
@@ -107,8 +116,8 @@ func (t *Table) Watching() bool {
 	return false
 }
 
-// Ask returns the offset at which the watched client began, Pending or NotAtTail. The log ends at end. A question that
-// names a client begins a new watch, unless the last one began at the end and newer records have arrived.
+// Ask returns the offset at which the watched client began, or one of the other results. The log ends at end. A
+// question that names a client begins a new watch, unless the last one began at the end and newer records have arrived.
 func (t *Table) Ask(tp store.TP, ask Ask, end int64) int64 {
 	now := t.clk.Mono()
 	t.mu.Lock()
@@ -118,19 +127,39 @@ func (t *Table) Ask(tp store.TP, ask Ask, end int64) int64 {
 	key := subjectKey{ask.Subject, tp}
 	old := t.bySubject[key]
 	switch {
-	case old != nil && (ask.Client == nil || old.result >= 0 && end > min(old.result, old.older)):
+	case old != nil && ask.Client == nil:
+		return t.review(old, now)
+	case old != nil && old.result >= 0 && end > min(old.result, old.older):
 		return old.result
 	case old != nil:
+		ask.Owed = ask.Owed && old.result != Elsewhere // the coordinator may not know that yet
 		t.unlist(old)
 	case ask.Client == nil || len(t.bySubject) >= watchesMax:
-		return NotAtTail
+		return Unwatched
 	}
 
-	w := &watch{of: clientKey{*ask.Client, tp}, older: ask.Older, until: now + Lasts, result: Pending}
+	w := &watch{of: clientKey{*ask.Client, tp}, older: ask.Older, since: now, result: Pending}
 	w.owed = ask.Owed || end <= ask.Older
 	t.bySubject[key], t.byClient[w.of] = w, append(t.byClient[w.of], w)
-	t.until.Store(int64(w.until))
+	t.renew(w, now)
 	return Pending
+}
+
+// review returns the result of a watch, and settles or renews one that is pending; under mu.
+func (t *Table) review(w *watch, now time.Duration) int64 {
+	switch {
+	case w.result != Pending:
+	case w.reads && now-w.since >= Settles:
+		w.result = Elsewhere
+	case w.endConn == "" && w.startConn == "":
+		t.renew(w, now)
+	}
+	return w.result
+}
+
+func (t *Table) renew(w *watch, now time.Duration) {
+	w.until = now + Lasts
+	t.until.Store(int64(w.until))
 }
 
 // prune forgets the watches that have ended; under mu.
@@ -162,7 +191,7 @@ func (t *Table) each(c Client, tp store.TP, see func(*watch)) {
 	defer t.mu.Unlock()
 
 	for _, w := range t.byClient[clientKey{c, tp}] {
-		if w.result != NotAtTail && now < w.until {
+		if w.result != Elsewhere && now < w.until {
 			see(w)
 		}
 	}
@@ -189,7 +218,7 @@ func (t *Table) ToldStart(c Client, conn string, tp store.TP) {
 	t.each(c, tp, func(w *watch) {
 		otherConn := w.startConn != "" && w.startConn != conn || w.result >= 0 && w.endConn != conn
 		if otherConn {
-			w.result = NotAtTail
+			w.result = Elsewhere
 		}
 		w.startConn, w.owed = conn, false
 	})
@@ -198,12 +227,13 @@ func (t *Table) ToldStart(c Client, conn string, tp store.TP) {
 // Fetches notes that a client reads a log from an offset on.
 func (t *Table) Fetches(c Client, conn string, tp store.TP, offset int64) {
 	t.each(c, tp, func(w *watch) {
+		w.reads = true
 		atEnd := w.endConn != "" && (offset == w.end || offset == w.older)
 		oneConn := w.startConn == "" || w.startConn == conn && w.endConn == conn
 
 		// The end that a read_committed consumer is told lies below older while an older transaction is open.
 		if offset < w.older && (w.endConn == "" || offset < w.end) {
-			w.result = NotAtTail
+			w.result = Elsewhere
 		} else if w.result == Pending && atEnd && oneConn {
 			w.result = offset
 		}

@@ -18,14 +18,14 @@ func TestOnlyAWholeMoveToTheEndCounts(t *testing.T) {
 		"latest":                            {"end:a tail:a", 7},
 		"latest, on two connections":        {"end:a tail:b", 7},
 		"sarama at the end":                 {"end:a start:a tail:a", 7},
-		"earliest":                          {"start:a head:a", NotAtTail},
-		"earliest, caught up":               {"end:a start:a head:a tail:a", NotAtTail},
+		"earliest":                          {"start:a head:a", Elsewhere},
+		"earliest, caught up":               {"end:a start:a head:a tail:a", Elsewhere},
 		"it has only asked":                 {"end:a", Pending},
 		"a twin that was reading already":   {"tail:b", Pending},
 		"sarama has not begun, a twin has":  {"end:a start:a tail:b", Pending},
 		"earliest is slow, a twin is quick": {"start:a end:b tail:b", Pending},
-		"a twin comes before earliest":      {"end:b tail:b start:a", NotAtTail},
-		"a twin comes before the fetch":     {"end:b tail:b head:a", NotAtTail},
+		"a twin comes before earliest":      {"end:b tail:b start:a", Elsewhere},
+		"a twin comes before the fetch":     {"end:b tail:b head:a", Elsewhere},
 		"a stranger reads it all":           {"end:a tail:a stranger:b", 7},
 	} {
 		table, tp, client := New(clock.Real()), store.TP{Topic: "t"}, Client{ID: "c"}
@@ -55,16 +55,16 @@ func TestOnlyAWholeMoveToTheEndCounts(t *testing.T) {
 // The group's baseline is 7, and the log ends at 9 when its consumer asks.
 func TestAConsumerIsToldWhereTheLogEndedWhenItSubscribedUntilItBegins(t *testing.T) {
 	for name, c := range map[string]struct {
-		recent, earliest bool
-		endAtAsk, want   int64
+		owed, earliest bool
+		endAtAsk, want int64
 	}{
-		"records came during the join":      {recent: true, endAtAsk: 9, want: 7},
-		"records came after OffsetFetch":    {endAtAsk: 7, want: 7},
-		"the group has subscribed long ago": {endAtAsk: 9, want: 9},
-		"it has asked for the start":        {recent: true, earliest: true, endAtAsk: 9, want: 9},
+		"records came during the join":   {owed: true, endAtAsk: 9, want: 7},
+		"records came after OffsetFetch": {endAtAsk: 7, want: 7},
+		"the group has begun before":     {endAtAsk: 9, want: 9},
+		"it has asked for the start":     {owed: true, earliest: true, endAtAsk: 9, want: 9},
 	} {
 		table, tp, client := New(clock.Real()), store.TP{Topic: "t"}, Client{ID: "c"}
-		table.Ask(tp, Ask{Subject: "g", Client: &client, Older: 7, Owed: c.recent}, c.endAtAsk)
+		table.Ask(tp, Ask{Subject: "g", Client: &client, Older: 7, Owed: c.owed}, c.endAtAsk)
 		if c.earliest {
 			table.ToldStart(client, "a", tp)
 		}

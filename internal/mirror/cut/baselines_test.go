@@ -28,7 +28,8 @@ func TestACutHasAnOffsetWhereABaselineSaysWhereAGroupBegins(t *testing.T) {
 
 	keys := map[string][]byte{}
 	for id, b := range map[string]group.Baseline{
-		"early": {Ends: []int64{0}}, "at-end": {Ends: []int64{2}, Skipped: []int32{0}}, "undecided": {Ends: []int64{2}},
+		"early": {Ends: []int64{0}}, "undecided": {Ends: []int64{2}},
+		"at-end":    {Ends: []int64{2}, Starts: []group.Start{group.AtEnd}},
 		"committed": {Ends: []int64{0}}, "reset": {Ends: []int64{0}}, "silent": {Ends: []int64{0}},
 	} {
 		keys[id] = store(group.Logged{Type: group.KeyBaseline, Group: id, Topic: debits.Topic, Value: &b})
