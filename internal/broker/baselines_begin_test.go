@@ -125,7 +125,7 @@ func TestAMemberThatReachesTheLeaderLateGetsWhatHasArrived(t *testing.T) {
 	})
 }
 
-// It pauses before its first fetch, or is fenced, and asks again after its watch has ended.
+// A member pauses before its first fetch. After a rebalance, or once it has been fenced, it asks again.
 func TestAMemberThatBeginsAgainUnderItsIDGetsWhatHasArrived(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := startWatched(t)
@@ -135,11 +135,13 @@ func TestAMemberThatBeginsAgainUnderItsIDGetsWhatHasArrived(t *testing.T) {
 		asksFor(r.node, 0, front.Latest)
 
 		r.add(0)
-		time.Sleep(4 * time.Minute)
-		r.subscribe("g", 0, "t")
-		wantBegins(r.node, "g", "t", -1)
-		if end := asksFor(r.node, 0, front.Latest); end != 2 {
-			t.Errorf("it is told the end %d, want 2", end)
+		for _, pause := range []time.Duration{35 * time.Second, 30 * time.Second, 30 * time.Second, 4 * time.Minute} {
+			time.Sleep(pause)
+			r.subscribe("g", 0, "t")
+			wantBegins(r.node, "g", "t", -1)
+			if end := asksFor(r.node, 0, front.Latest); end != 2 {
+				t.Errorf("after a pause of %v it is told the end %d, want 2", pause, end)
+			}
 		}
 	})
 }

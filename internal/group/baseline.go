@@ -395,12 +395,12 @@ func (g *group) baselineTombstones() (recs []Record) {
 	return recs
 }
 
-// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition. For
-// Config.RetainMs it also waits for a first consumer, which may be at "latest". That of a missing topic waits longer,
-// unless the memory is short.
-func (g *group) baselineDecides(topic string) bool {
+// baselineDecides reports whether the group's baseline in a topic says where it begins in some partition. Until
+// Config.RetainMs after the wall time leftMs, it also waits for a first consumer, which may be at "latest". That of a
+// missing topic waits longer, unless the memory is short.
+func (g *group) baselineDecides(topic string, leftMs int64) bool {
 	b, retain := g.baselines.byTopic[topic], g.s.m.cfg.retainMs()
-	waits := retain < 0 || !g.s.outlived(b.TimeMs, retain)
+	waits := retain < 0 || !g.s.outlived(max(b.TimeMs, leftMs), retain)
 
 	id, partitions, exists := g.s.m.topics.Lookup(topic)
 	if !exists {

@@ -37,31 +37,23 @@ func (g *group) isClient(id, clientID, host string) bool {
 	return m != nil && m.clientID == clientID && m.host == host
 }
 
-// StillOwned returns those of the partitions that the given members still own.
+// StillOwned returns those of the partitions that the given members still own. In the others, such a member begins anew
+// if it gets them back.
 func (m *Manager) StillOwned(id string, members map[TP]string, done func(map[TP]bool, *kerr.Error)) {
 	m.on(id, func(code *kerr.Error) { done(nil, code) }, func(s *shard) {
 		g, owned := s.groups[id], map[TP]bool{}
-		for tp, member := range members {
-			owned[tp] = g != nil && g.ownerOf(tp, member) == member
-		}
-		done(owned, nil)
-	})
-}
-
-// ForgetBeginners lets members begin anew in those of the partitions where nobody has been seen to begin.
-func (m *Manager) ForgetBeginners(id string, members map[TP]string) {
-	m.on(id, func(*kerr.Error) {}, func(s *shard) {
-		g := s.groups[id]
 		if g == nil {
+			done(owned, nil)
 			return
 		}
 
 		for tp, member := range members {
-			begunBy := g.baselines.begunBy[tp.Topic]
-			if begunBy[tp.Partition] == member && g.baselines.byTopic[tp.Topic].Start(tp.Partition) == NotBegun {
+			owned[tp] = g.ownerOf(tp, member) == member
+			if begunBy := g.baselines.begunBy[tp.Topic]; !owned[tp] && begunBy[tp.Partition] == member {
 				delete(begunBy, tp.Partition)
 			}
 		}
+		done(owned, nil)
 	})
 }
 

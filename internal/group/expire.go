@@ -150,9 +150,9 @@ func (s *shard) endedBaselines(g *group, expiring []tpKey) map[string]bool {
 
 	ended := map[string]bool{}
 	for topic := range g.baselines.byTopic {
-		_, unused := g.expiresSince(topic, &committed{})
+		since, unused := g.expiresSince(topic, &committed{})
 		offsets, hadOffsets := left[topic]
-		if unused && offsets == 0 && (hadOffsets || !g.baselineDecides(topic)) {
+		if unused && offsets == 0 && (hadOffsets || !g.baselineDecides(topic, since)) {
 			ended[topic] = true
 		}
 	}

@@ -67,11 +67,9 @@ func (s *Handlers) watchTails(r *api.Request, id string, asks tailAsks) map[stor
 	return began
 }
 
-// followTails asks until the member has begun everywhere. It goes on for a while after the member has left, since a
-// watch takes time to settle. Where it learns nothing, the member is watched again at its next OffsetFetch.
+// followTails asks until the member has begun in each partition, or no longer owns it. It goes on for a while in any
+// case, since a watch takes time to settle.
 func (s *Handlers) followTails(id string, asks tailAsks) {
-	defer s.engine.Groups().ForgetBeginners(id, asks.members())
-
 	settled := s.clk.Mono() + tailwatch.Settles
 	for pause := shortestTailPause; len(asks) > 0; pause = min(2*pause, longestTailPause) {
 		if !clock.SleepUnless(s.clk, pause, s.stopped) {

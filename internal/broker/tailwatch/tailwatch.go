@@ -27,8 +27,7 @@ import (
 )
 
 const (
-	// Lasts is how long a watch and its result are kept. While the client has not asked for an offset, each question
-	// of the coordinator renews that time.
+	// Lasts is how long a watch and its result are kept. Each question of the coordinator renews a pending one.
 	Lasts = time.Minute
 
 	// Settles is how long a client may fetch without a move to the end, before it counts as having begun elsewhere.
@@ -151,7 +150,7 @@ func (t *Table) review(w *watch, now time.Duration) int64 {
 	case w.result != Pending:
 	case w.reads && now-w.since >= Settles:
 		w.result = Elsewhere
-	case w.endConn == "" && w.startConn == "":
+	default:
 		t.renew(w, now)
 	}
 	return w.result
