@@ -1,6 +1,6 @@
 // Command gauntlet runs payment services through faults, and judges their ledgers and their bank: each acknowledged
-// payment must be charged and booked once. All rows run side by side on one cluster of three, each under a prefix of
-// its own. run.sh builds the services, and README.md describes the faults.
+// payment must be charged and booked once. The rows of a round run side by side on a cluster of three, each under a
+// prefix of its own. run.sh builds the services, and README.md describes the faults.
 package main
 
 import (
@@ -11,7 +11,9 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"sync"
 	"syscall"
@@ -23,6 +25,10 @@ import (
 
 // stepLimit only ends a step that hangs, so it leaves room for a busy machine.
 const stepLimit = 7 * time.Minute
+
+// rowsPerCore bounds the rows that run at once. With many more, nodes are fenced for being slow, and a JVM takes
+// minutes to start.
+const rowsPerCore = 6
 
 // lockTime is how long a queue's worker has a record unless it renews the lock.
 const lockTime = 10 * time.Second
@@ -38,7 +44,7 @@ var nodeSettings = []string{
 
 var verbose = flag.Bool("v", false, "print each step as it ends")
 
-// cluster is what all trials share.
+// cluster is what the trials of a round share.
 type cluster struct {
 	*localcluster.Cluster
 	dir  string   // for the logs
@@ -59,7 +65,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, dir, only string) (err error) {
+func run(ctx context.Context, dir, only string) error {
 	pattern, err := regexp.Compile(only)
 	if err != nil {
 		return err
@@ -69,17 +75,39 @@ func run(ctx context.Context, dir, only string) (err error) {
 		return errors.New("give -dir, and a -run that matches a row")
 	}
 
+	// Neighbouring rows have the same client, so dealing them out spreads the JVMs over the rounds.
+	rounds := make([][]row, 1+(len(chosen)-1)/(rowsPerCore*runtime.NumCPU()))
+	for i, r := range chosen {
+		rounds[i%len(rounds)] = append(rounds[i%len(rounds)], r)
+	}
+
+	var trials []*trial
+	for i, round := range rounds {
+		ran, err := runRound(ctx, filepath.Join(dir, fmt.Sprint("round", i+1)), round)
+		trials = append(trials, ran...)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return errors.Join(err, report(trials))
+		}
+	}
+	return report(trials)
+}
+
+// runRound runs rows side by side on a new cluster.
+func runRound(ctx context.Context, dir string, chosen []row) (trials []*trial, err error) {
+	if err := os.Mkdir(dir, 0o750); err != nil {
+		return nil, err
+	}
+
 	on, err := startCluster(ctx, dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, on.Close()) }()
 
-	var trials []*trial
 	for _, r := range chosen {
 		t, err := newTrial(ctx, on, r)
 		if err != nil {
-			return fmt.Errorf("%s: %w", r.name, err)
+			return nil, fmt.Errorf("%s: %w", r.name, err)
 		}
 		defer t.close()
 		trials = append(trials, t)
@@ -91,7 +119,7 @@ func run(ctx context.Context, dir, only string) (err error) {
 			t.err = cmp.Or(t.err, err)
 		}
 	}
-	return report(trials)
+	return trials, nil
 }
 
 func startCluster(ctx context.Context, dir string) (*cluster, error) {
