@@ -76,7 +76,9 @@ func TestTimePassesWhileOthersWaitForAnAnnouncement(t *testing.T) {
 				break
 			}
 
-			r.sync()
+			if err := r.sync(); err != nil {
+				t.Fatal(err)
+			}
 			r.clk.Advance(time.Second)
 		}
 
